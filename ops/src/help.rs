@@ -29,8 +29,11 @@ pub const GROUPS: &[Group] = &[
     },
     Group { task: "Prepare for failures", commands: &["plan", "drill", "prefer", "pair", "pairs", "unpair"] },
     Group { task: "Move the recording", commands: &["maintenance", "failover", "failback", "relocate"] },
-    Group { task: "Run the hub", commands: &["node", "vault", "store", "disk", "scrub"] },
-    Group { task: "Control access", commands: &["user", "token", "admin", "access-code", "audit", "review"] },
+    Group { task: "Run the hub", commands: &["node", "vault", "store", "disk", "scrub", "review"] },
+    Group {
+        task: "Control access",
+        commands: &["user", "token", "admin", "access-code", "approval", "audit"],
+    },
 ];
 
 const START: &str = "  1. `holdfast try` records a camera on this machine, without root or setup.

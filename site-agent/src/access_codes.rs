@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use access::{
     ACCESS_CODES_MAX, AccessCode, AccessCodeRecord, Caller, FailedAttempts, Grant, Right, Role, Scope,
-    SecretHash, Session, SessionKey, UserName,
+    Session, SessionKey, UserName,
 };
 use api::accounts::{SignIn, SignInOptions, SignedIn};
 use axum::extract::State;
@@ -78,12 +78,12 @@ impl AccessCodes {
         };
     }
 
-    /// The hashes that paired sites have for this name. Each writes its own list, so equal names prove nothing.
-    fn paired_hashes(&self, user: &UserName) -> BTreeMap<SiteId, SecretHash> {
-        let hash = |(site, people): (&SiteId, &Vec<AccessCodeRecord>)| {
-            Some((site.clone(), people.iter().find(|record| record.user == *user)?.hash))
+    /// The records that paired sites have for this name. Each writes its own list, so equal names prove nothing.
+    fn paired_records(&self, user: &UserName) -> BTreeMap<SiteId, AccessCodeRecord> {
+        let record = |(site, people): (&SiteId, &Vec<AccessCodeRecord>)| {
+            Some((site.clone(), people.iter().find(|record| record.user == *user)?.clone()))
         };
-        self.of_paired.lock().iter().filter_map(hash).collect()
+        self.of_paired.lock().iter().filter_map(record).collect()
     }
 
     fn of(&self, user: &UserName) -> Option<AccessCodeRecord> {
@@ -92,17 +92,7 @@ impl AccessCodes {
 }
 
 pub(crate) fn records(sent: &[proto::SiteAccess]) -> Vec<AccessCodeRecord> {
-    sent.iter().take(ACCESS_CODES_MAX).filter_map(from_proto).collect()
-}
-
-fn from_proto(sent: &proto::SiteAccess) -> Option<AccessCodeRecord> {
-    Some(AccessCodeRecord {
-        user: UserName::new(&sent.user).ok()?,
-        hash: SecretHash::from_bytes(&sent.code_hash)?,
-        role: Role::from_name(&sent.role)?,
-        export: sent.export,
-        created: (sent.created_us != 0).then_some(UnixMicros(sent.created_us)),
-    })
+    sent.iter().take(ACCESS_CODES_MAX).filter_map(AccessCodeRecord::from_proto).collect()
 }
 
 /// Signs people in, and knows who has the daemon's own token.
@@ -145,8 +135,9 @@ impl SiteAuthenticator {
             return Err(ApiError::new(ErrorKind::TooManyAttempts, detail));
         }
         let code = AccessCode::from_user_input(typed).hash();
-        let is_own = self.codes.of(user).is_some_and(|access| access.hash == code);
-        let paired = self.codes.paired_hashes(user).into_iter().find(|(_, hash)| !is_own && *hash == code);
+        let is_own = self.codes.of(user).is_some_and(|access| access.hash() == code);
+        let paired =
+            self.codes.paired_records(user).into_iter().find(|(_, record)| !is_own && record.hash() == code);
         if !is_own && paired.is_none() {
             attempts.fail(&keys, now);
             tracing::warn!(%user, address = %client.address(), "failed to sign in: wrong user name or access code");
@@ -189,25 +180,26 @@ impl Authenticator for SiteAuthenticator {
         if self.signed_out.lock().get(session.user.as_str()).is_some_and(|at| session.began <= *at) {
             return None;
         }
-        let (hashes, mut grants) = (self.codes.paired_hashes(&session.user), Vec::new());
+        let (of_paired, mut grants) = (self.codes.paired_records(&session.user), Vec::new());
         let own = self.codes.of(&session.user);
         let code = match &paired {
-            Some(site) => hashes.get(site)?,
+            Some(site) => of_paired.get(site)?.hash(),
             None => {
                 // An earlier session is that of a removed account with this name.
                 let record = own.as_ref().filter(|record| record.created <= Some(session.began))?;
                 // `serve` confines this scope to the own site, except for administrators.
-                grants.push(Grant { role: record.role, scope: Scope::All, export: record.export });
-                &record.hash
+                grants = record.grants();
+                record.hash()
             }
         };
-        let same_code = hashes.iter().filter(|(_, hash)| *hash == code);
-        let viewer = |site: &SiteId| Grant {
-            role: Role::Viewer,
-            scope: Scope::Sites([site.clone()].into()),
-            export: false,
-        };
-        grants.extend(same_code.map(|(site, _)| viewer(site)));
+        for (site, record) in of_paired.iter().filter(|(_, record)| record.hash() == code) {
+            let viewer = |Grant { limits, .. }| Grant {
+                limits,
+                ..Grant::new(Role::Viewer, Scope::Sites([site.clone()].into()), false)
+            };
+            grants
+                .extend(record.grants().into_iter().filter(|grant| grant.role != Role::Auditor).map(viewer));
+        }
         let created = own.as_ref().and_then(|record| record.created);
         Some(Caller::new(session.user.as_str(), &grants, Arc::default()).created_at(created))
     }
@@ -269,6 +261,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (code, site) = (AccessCode::random(), SiteId::new("shop-1").unwrap());
         let sent = proto::SiteAccess {
+            limited: Vec::new(),
             user: "vic".to_owned(),
             code_hash: code.hash().to_bytes().into(),
             role: "operator".to_owned(),
@@ -297,6 +290,7 @@ mod tests {
         let [own, paired] = ["shop-b", "shop-a"].map(|id| SiteId::new(id).unwrap());
         let [own_code, paired_code] = [(); 2].map(|()| AccessCode::random());
         let administrator = |code: &AccessCode| proto::SiteAccess {
+            limited: Vec::new(),
             user: "vic".to_owned(),
             code_hash: code.hash().to_bytes().into(),
             role: "administrator".to_owned(),

@@ -156,6 +156,7 @@ impl AgentApiSources {
             self.config.now().site.id.as_str(),
             AUDIT_KEEP,
         )?;
+        let _ = self.cameras.audit.set(audit::Outbox::of(audit.clone())); // the API starts once
         let _pruning = self.workers.spawn("pruning of the audit log", |_| audit.clone().keep_pruned());
         let linked = http.clone();
         let tls = http
@@ -368,6 +369,7 @@ impl CameraInfoSource for AgentApiSources {
             *match status.map(|status| status.state) {
                 Some(RecordingState::Recording) => &mut cameras.by_site,
                 None | Some(RecordingState::Connecting) => &mut cameras.unknown,
+                Some(RecordingState::NotScheduled) => cameras.not_scheduled.get_or_insert(0),
                 Some(_) => &mut cameras.not_recorded,
             } += 1;
             since = since.max(status.map(|status| status.since_us));
@@ -380,6 +382,10 @@ impl CameraInfoSource for AgentApiSources {
                 format!("{} of {} cameras are not recorded", cameras.not_recorded, cameras.total)
             }
             SiteState::NoCameras => "No cameras yet".to_owned(),
+            SiteState::Recording if let Some(text) = cameras.describe_hours() => text,
+            SiteState::RecordingOffline if let Some(text) = cameras.describe_hours() => {
+                text + "; the hub is not connected"
+            }
             SiteState::Recording => "Recording all cameras".to_owned(),
             SiteState::RecordingOffline => "Recording all cameras; the hub is not connected".to_owned(),
             _ => "Connecting to the cameras".to_owned(),
@@ -408,6 +414,7 @@ impl CameraInfoSource for AgentApiSources {
             time_zone: outlook.time_zone,
             listener: Some(self.config.now().listener()),
             updates: None,
+            retention: None,
         });
         let delay_s = SiteFigures::delay_s(link.connected, link.since_us, link.live_lag_ms.p50);
         let version = Some(wire::version::VERSION.to_owned());

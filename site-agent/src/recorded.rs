@@ -38,6 +38,7 @@ fn patience(config: &SiteConfig) -> Duration {
 
 pub(crate) fn stream_info(stream: wire::StreamId, status: &StreamStatus) -> StreamInfo {
     let not_recording = match status.state {
+        RecordingState::NotScheduled => Some((GapCause::NotScheduled, status.detail.clone())),
         RecordingState::Down => Some((GapCause::CameraDown, status.detail.clone())),
         RecordingState::Refused => Some((GapCause::CameraRefused, status.detail.clone())),
         RecordingState::DiskFull => Some((GapCause::DiskFull, status.detail.clone())),
@@ -82,7 +83,9 @@ fn cause(status: &StreamStatus, patience: Duration, now: UnixMicros) -> Option<(
         RecordingState::Refused => ("camera_refused", "the camera refuses the recorder"),
         RecordingState::DiskFull => ("disk_full", "the disk is full"),
         RecordingState::DiskFailed => ("disk_failed", "the disk fails"),
-        RecordingState::Unspecified => ("not_scheduled", "it is not scheduled to be recorded"),
+        RecordingState::Unspecified | RecordingState::NotScheduled => {
+            ("not_scheduled", "it is not scheduled to be recorded")
+        }
     })
 }
 

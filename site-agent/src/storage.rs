@@ -1,14 +1,17 @@
 //! Opens the site's archive.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context;
 use archive::Archive;
 use archive::holds::{PartnerHolds, SiteHolds};
+use archive::retention::plan::{DeletionRules, RetentionPolicy};
 use archive::retention::{self, Holds, OwedLedgers, PRUNING_MARGIN, PruningRules};
 use archive::segment_files::SegmentFile;
 use sender::UplinkStatus;
-use wire::{OriginKind, SiteId};
+use wire::{OriginKind, SiteId, proto};
 
 use crate::config::SiteConfig;
 use crate::startup;
@@ -57,4 +60,29 @@ pub async fn rebuild_index(archive: &Archive, site: &SiteId) -> anyhow::Result<(
     let (archive, site) = (archive.clone(), site.clone());
     let rebuild = move || archive.rebuild_index_alone(&site);
     tokio::task::spawn_blocking(rebuild).await.context("rebuild the index")?.context("rebuild the index")
+}
+
+/// What the hub is told of the ages at which this machine deletes footage.
+pub(crate) fn applied_retention(
+    config: &SiteConfig,
+    partner_copies: BTreeMap<SiteId, RetentionPolicy>,
+) -> proto::AppliedRetention {
+    let rules = DeletionRules { partner_copies, ..config.retention() };
+    let limit = |site: &SiteId, camera: &str, age: Option<Duration>| proto::AppliedLimit {
+        site: site.to_string(),
+        camera: camera.to_owned(),
+        keep_s: age.map_or(0, |age| age.as_secs().max(1)),
+        in_file: *site == config.site.id && config.stated_keep(camera).age_max.is_some(),
+    };
+    let cameras = rules.cameras.iter().map(|(camera, keep)| limit(&camera.site, &camera.id, keep.age_max));
+    let copies = rules.partner_copies.keys().map(|site| limit(site, "", rules.age_of_copies(site)));
+    proto::AppliedRetention {
+        floor_s: rules.copies_spared_for.as_secs(),
+        delay_s: config.fleet.shorten_after.as_secs(),
+        limits: [limit(&config.site.id, "", rules.policy.age_max)]
+            .into_iter()
+            .chain(cameras)
+            .chain(copies)
+            .collect(),
+    }
 }

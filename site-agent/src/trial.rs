@@ -65,7 +65,8 @@ impl HealthReports {
         };
         for stream in config.cameras.iter().flat_map(|camera| &camera.streams) {
             let status = self.statuses.get(&stream.id).unwrap_or_default();
-            if recorded::is_recorded(&config, &status, now) {
+            // The hours may end during a trial.
+            if recorded::is_recorded(&config, &status, now) || status.state == RecordingState::NotScheduled {
                 health.recording.insert(stream.id.to_string());
             }
             health.is_starting |= status.last_durable_us.is_none()

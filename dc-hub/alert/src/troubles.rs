@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use api::status::{
-    CameraRecording, CurrentRecorder, HubStatus, NodeState, Problem, ProblemKind as Kind, Severity,
-};
+use api::status::{CameraRecording, HubStatus, NodeState, Problem, ProblemKind as Kind, Severity};
 use wire::UnixMicros;
 
 use crate::site_facts::{Plan, SiteFacts};
@@ -157,7 +155,7 @@ impl<'a> SiteView<'a> {
     ) -> Self {
         let (recording, link) = (status.recording.get(name), status.sites.get(name));
         let cameras = recording.map_or(&[][..], |site| &site.cameras);
-        let is_at_site = |camera: &CameraRecording| camera.recorder() == CurrentRecorder::Site;
+        let is_at_site = |camera: &CameraRecording| camera.is_well();
         let is_connected = link.is_none_or(|link| link.connected);
         let keeper = link.and_then(|link| link.keeper.as_ref());
         let silent_keeper = keeper.filter(|keeper| silent_nodes.contains(*keeper));

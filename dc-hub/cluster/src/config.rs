@@ -4,6 +4,7 @@
 
 mod acme;
 pub mod address_map;
+mod approvals;
 mod compat;
 mod control;
 pub mod defaults;
@@ -88,6 +89,7 @@ pub struct HubConfig {
     pub audit_keep: Duration,
     /// Accounts with a password can do nothing until they have a second factor.
     pub requires_second_factor: bool,
+    pub approvals: access::ApprovalRule,
     /// `None`: people sign in with passwords only.
     pub openid: Option<OpenIdConfig>,
     /// Who is told about problems, and how.
@@ -119,6 +121,8 @@ pub struct VaultConfig {
     pub keep: RetentionPolicy,
     /// `vault.keep_gb_max` deletes nothing younger than this.
     pub keep_min: Duration,
+    /// The `fleet.keep_days_min` of sites that join through this node.
+    pub site_keep_days_min: f64,
     /// For how long a change through the API waits before it deletes. `None` if the file doesn't say, which means 0.
     pub shorten_after: Option<Duration>,
     /// How often everything is re-read.
@@ -165,6 +169,7 @@ pub const HUB_SECTIONS: &[&str] = &[
     "failback",
     "drill[0]",
     "accounts",
+    "approvals",
     "audit",
     "openid",
     "openid.group[0]",
@@ -219,6 +224,7 @@ struct HubFile {
     drill: Option<Vec<DrillSection>>,
     control: Option<ControlSection>,
     accounts: Option<AccountsSection>,
+    approvals: Option<approvals::ApprovalsSection>,
     audit: Option<AuditSection>,
     openid: Option<OpenIdSection>,
     alert: Option<Vec<AlertSection>>,
@@ -257,6 +263,7 @@ struct VaultSection {
     keep_days_max: Option<Number>,
     keep_gb_max: Option<Number>,
     keep_days_min: Option<Number>,
+    site_keep_days_min: Option<Number>,
     shorten_after_s: Option<Integer>,
     scrub_days: Option<Number>,
 }
@@ -304,6 +311,9 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
         keep: storage_limits::retention_policy("vault", keep, RetentionPolicy::default(), &mut check)
             .unwrap_or_default(),
         keep_min: Duration::from_secs_f64(keep_days_min.max(0.0) * 86_400.0),
+        site_keep_days_min: check
+            .number("vault.site_keep_days_min", section.site_keep_days_min, defaults::KEEP_DAYS_MIN_RANGE)
+            .unwrap_or(default),
         shorten_after: section.shorten_after_s.map(|stated| {
             let range = defaults::SHORTEN_AFTER_S_RANGE;
             Duration::from_secs(check.integer("vault.shorten_after_s", Some(stated), 0, range))
@@ -339,6 +349,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let alerts =
         AlertSections { alert, mail: file.mail, ping: file.ping, report: file.report }.check(&mut check);
     let requires_second_factor = check.flag(file.accounts.unwrap_or_default().require_second_factor, false);
+    let approvals = file.approvals.unwrap_or_default().check(&mut check);
     let keep_days = file.audit.unwrap_or_default().keep_days;
     let keep_days = check.number("audit.keep_days", keep_days, defaults::AUDIT_KEEP_DAYS_RANGE);
     let audit_keep = Duration::from_secs_f64(keep_days.unwrap_or(defaults::AUDIT_KEEP_DAYS) * 86_400.0);
@@ -363,6 +374,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             control: control?,
             audit_keep,
             requires_second_factor,
+            approvals,
             openid,
             alerts,
             release,

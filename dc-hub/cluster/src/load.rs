@@ -101,6 +101,11 @@ impl NodeLoad {
         self.late_at().is_some_and(|at| boot().since(at) < LATE_FOR)
     }
 
+    /// Whether it was late so recently that this may be the beginning of an overload.
+    pub fn may_be_overloaded(&self) -> bool {
+        self.late_at().is_some_and(|at| boot().since(at) < OVERLOADED_AFTER)
+    }
+
     pub fn overloaded_since(&self) -> Option<UnixMicros> {
         let now = boot();
         self.0.lock().overloaded_since(now).map(|since| wire::clock::wall() - now.since(since))

@@ -1,13 +1,13 @@
 //! The state of this node and its hub: for `GET /status`, for the other nodes, for `/healthz` and `/readyz`, and as metrics.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{
     CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, NodeReport, NodeRetention,
-    QuarantinedLedger, SingleCopy, SiteRemoval, StandbyTransfers, Status, StreamFindings, VaultStatus,
-    WorkerState,
+    QuarantinedLedger, SingleCopy, SiteLink, SiteRemoval, StandbyTransfers, Status, StreamFindings,
+    VaultStatus, WorkerState,
 };
 use archive::{LedgerRecord, LedgerSender};
 use cluster::cameras::{self, StoredFootageCache};
@@ -80,6 +80,7 @@ impl NodeStatus {
         });
         let removed: BTreeMap<_, _> = removed.collect();
         let protections = protections.iter().filter(|(camera, _)| !removed.contains_key(camera.site()));
+        let doubted = self.sites_in_doubt(&links);
         let gateways = state.sites().keys().map(|site| (site, self.quorum.gateway_statuses(&state, site)));
         let policies = |site: &SiteId| {
             let delayed = self.hub.delayed_policies(site).into_iter();
@@ -125,11 +126,13 @@ impl NodeStatus {
             recording: in_service
                 .map(|(name, _)| (name.to_string(), view.site(name, links.get(name))))
                 .collect(),
+            kept_longer: self.disks.retention.kept_longer(&state, &links),
             replicate: links.keys().map(policies).collect(),
             sites: links.into_iter().map(|(name, link)| (name.into(), link)).collect(),
             standby_cameras: protections
                 .map(|(camera, known)| {
-                    (camera.to_string(), self.quorum.describe_protection(&state, camera, known))
+                    let known = known.clone().excused(doubted.contains(camera.site()));
+                    (camera.to_string(), self.quorum.describe_protection(&state, camera, &known))
                 })
                 .collect(),
             standby_flaws: (at_standbys.iter().filter(|(_, found)| !found.flaws.is_empty()))
@@ -173,6 +176,20 @@ impl NodeStatus {
             workers: self.workers.list(),
             nodes_over_tcp: self.hub.nodes_over_tcp(),
         })
+    }
+
+    /// A late node learns late that cameras answer again. It takes seconds to be sure of an overload, and until then it doubts only
+    /// what it knows of the sites whose lines were down, so that one stall hides no dead camera.
+    fn sites_in_doubt(&self, links: &BTreeMap<SiteId, SiteLink>) -> BTreeSet<String> {
+        const JUST_BACK: Duration = Duration::from_secs(30);
+        let (load, now) = (&self.downlink.load, wire::clock::wall());
+        let (is_sure, is_late) = (load.overloaded_since().is_some(), load.may_be_overloaded());
+        let was_down = |link: &SiteLink| !link.connected || now.since(link.since_us) < JUST_BACK;
+        links
+            .iter()
+            .filter(|(_, link)| is_sure || (is_late && was_down(link)))
+            .map(|(site, _)| site.to_string())
+            .collect()
     }
 
     /// What every node shows of this one.

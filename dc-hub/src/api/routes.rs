@@ -110,7 +110,8 @@ pub(crate) async fn start(
     let holds = holds::http::HoldApiState::new(node, tails.clone(), other_nodes.clone());
     let more =
         routes(downlink, &storage, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
-    let more = more.merge(provision::routes().with_state(downlink.provisioning.start(log, workers)));
+    let more =
+        more.merge(provision::routes().with_state(downlink.provisioning.start(log, audit.clone(), workers)));
     let more = more.merge(alert_test::routes().with_state(AlertTester::start(
         running_config.clone(),
         &alerts,
@@ -128,6 +129,9 @@ pub(crate) async fn start(
         config: running_config.clone(),
     };
     let fleet_api = FleetApi::start(node, retention_api.clone(), surroundings);
+    workers.keep_running("retention of new sites", fleet_api.clone(), |api, worker| {
+        Box::pin(fleet::plan::newcomers::run(api, worker))
+    });
     let more = more.merge(fleet_http::routes().with_state(fleet_api));
     let view = deletions::FootageView {
         archive: vault.archive().read_only(),
@@ -149,7 +153,7 @@ pub(crate) async fn start(
     let more = more.merge(updates::http::routes().with_state(updates));
     let authority = AuthoritySource { archive: vault.archive().read_only(), hub: hub.clone() };
     let more = more.merge(authority_file::routes().with_state(authority));
-    let reporter = Reporter { hub: hub.clone(), drills: drills.clone() };
+    let reporter = Reporter { hub: hub.clone(), drills: drills.clone(), retention: disks.retention.clone() };
     let more = more.merge(report::http::routes().with_state(reporter.clone()));
     let node_status = Arc::new(NodeStatus {
         alerts: alerts.clone(),
@@ -202,7 +206,7 @@ pub(crate) async fn start(
     let topics = crate::api::topics::all(log, hub, downlink.fetch_requests.clone());
     let long_labels = compat::api::long_labels(log.clone());
     let accounts = Arc::new(AccountService::new(log.clone(), token, config.openid.clone(), cases.exports()));
-    accounts::second_factor::follow_requirement(node, &accounts);
+    accounts::requirements::follow(node, &accounts);
     let cases: Arc<dyn HubCases> = Arc::new(cases);
     let more = more.merge(
         accounts::routes()

@@ -112,6 +112,7 @@ impl CameraInfoSource for HubView {
         let cause = match why.cause {
             OutageCause::HostDown | OutageCause::Revoked => GapCause::HostDown,
             OutageCause::Stopped => GapCause::Stopped,
+            OutageCause::NotScheduled => GapCause::NotScheduled,
             _ => return None,
         };
         // Its last footage may not have been reported.

@@ -138,7 +138,7 @@ fn at_site(
 ) -> BTreeMap<String, Option<bool>> {
     let records = |by: &RecordedBy| match by {
         RecordedBy::Site => Some(true),
-        RecordedBy::Nobody(_) => Some(false),
+        RecordedBy::Nobody(why) => Some(by.is_not_scheduled() && !why.is_at_standby()),
         RecordedBy::Standby(_) => is_accounted_for.then_some(false),
         RecordedBy::Unknown(_) => None,
     };

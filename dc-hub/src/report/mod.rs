@@ -36,6 +36,7 @@ const CAMERA_HOURS_MAX: u64 = 2_000_000;
 pub(crate) struct Reporter {
     pub(crate) hub: HubView,
     pub(crate) drills: DrillService,
+    pub(crate) retention: custody::retention::HubRetention,
 }
 
 struct Scope<'a> {
@@ -83,7 +84,10 @@ impl Reporter {
         };
         let sites = survey.examine(sites.into_iter().collect(), range, examine).await?;
         let range = Period::new(range.0, range.1);
-        Ok(RecordingReport { range, sites, revoked, drills_incomplete: is_incomplete }.worst_first())
+        let mut kept_longer = self.retention.kept_longer(&self.drills.log().state(), &self.hub.links());
+        kept_longer.retain(|one| SiteId::new(&one.site).is_ok_and(|site| is_wanted(&site)));
+        Ok(RecordingReport { range, kept_longer, sites, revoked, drills_incomplete: is_incomplete }
+            .worst_first())
     }
 }
 

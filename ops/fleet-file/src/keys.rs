@@ -33,6 +33,7 @@ pub(crate) const FOOTAGE: &[&str] = &[
     "card",
     "sub_rate_mbit",
     "quirks",
+    "hours",
 ];
 /// Besides [`FOOTAGE`].
 pub(crate) const SETTINGS: &[&str] =
@@ -93,6 +94,10 @@ pub(crate) fn set_footage(footage: &mut FootageSettings, key: &str, value: Value
         "events_posted" => footage.events_posted = Some(value.flag()?),
         "motion_sensitivity" => footage.motion_sensitivity = Some(value.word(&MotionSensitivity::NAMES)?),
         "metadata" => footage.metadata = Some(value.flag()?),
+        "hours" => {
+            footage.hours =
+                Some(value.text().and_then(|text| input::hours::Hours::read(&text).map(|_| text))?)
+        }
         "card" => footage.card = Some(value.flag()?),
         "sub_rate_mbit" => footage.sub_rate_mbit = Some(value.decimal(STREAM_MBIT_RANGE)?),
         "quirks" => footage.quirks = Some(quirks(value)?),

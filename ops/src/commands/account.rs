@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use access::{Grant, LabelName, ProviderIdentity, Role, Scope, UserName};
+use access::{CameraPattern, Grant, LabelName, ProviderIdentity, Role, RoleLimits, Scope, UserName};
 use anyhow::Context;
 use api::Outcome;
 use api::accounts::{
-    Changed, CreatedToken, FormerIssuer, Link, MovedIssuer, NewAccessCode, NewIdentity, NewPassword,
-    NewToken, NewUser, RemovedToken, RemovedUser, TokenList, TokenView, UserList, UserView,
+    ApprovalList, Changed, CreatedToken, FormerIssuer, Link, MovedIssuer, NewAccessCode, NewIdentity,
+    NewPassword, NewToken, NewUser, RemovedToken, RemovedUser, TokenList, TokenView, UserList, UserView,
 };
 use serde::Serialize;
 use ureq::http::Method;
@@ -23,7 +23,7 @@ use crate::client::{Client, Verbatim};
 
 /// The body of an action that takes no arguments.
 #[derive(Serialize)]
-struct Empty {}
+pub(super) struct Empty {}
 
 /// The result of `holdfast admin link`.
 #[derive(Serialize)]
@@ -34,7 +34,7 @@ struct WelcomeLink {
 /// What an account or a token may do. By default it applies to all sites.
 #[derive(clap::Args, Clone, Debug)]
 pub struct GrantArgs {
-    /// Role to grant; each role includes the permissions of those listed before it
+    /// Role to grant
     #[arg(long, value_enum)]
     role: RoleName,
     #[command(flatten)]
@@ -42,6 +42,21 @@ pub struct GrantArgs {
     /// Also allow exporting footage
     #[arg(long)]
     export: bool,
+    #[command(flatten)]
+    limits: LimitArgs,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub struct LimitArgs {
+    /// Limit the role to these cameras in each of its sites: ids, or patterns such as 'till-*', separated by commas
+    #[arg(long, value_name = "CAMERAS", value_delimiter = ',', value_parser = CameraPattern::new, requires = "role")]
+    cameras: Option<Vec<CameraPattern>>,
+    /// Limit the role to the recordings and events of the last minutes
+    #[arg(long, value_name = "N", requires = "role")]
+    last_minutes: Option<u32>,
+    /// Limit the role to live pictures
+    #[arg(long, conflicts_with = "last_minutes", requires = "role")]
+    live_only: bool,
 }
 
 #[derive(clap::Args, Clone, Debug)]
@@ -62,6 +77,8 @@ pub enum RoleName {
     Operator,
     /// Everything an operator can do, plus managing accounts and machines
     Administrator,
+    /// Read the audit log and the status, but see no pictures or events
+    Auditor,
 }
 
 #[derive(clap::Subcommand, Clone, Debug)]
@@ -151,17 +168,19 @@ pub enum TokenCommand {
         /// Days until it expires
         #[arg(long, default_value_t = 90)]
         days: u32,
-        /// Role to grant; each role includes the permissions of those listed before it
+        /// Role to grant
         #[arg(long, value_enum, required_unless_present = "events_only")]
         role: Option<RoleName>,
         /// Instead of a role: it can post events, for a till or a door, and do nothing else
-        #[arg(long, conflicts_with_all = ["role", "export"])]
+        #[arg(long, conflicts_with_all = ["role", "export", "LimitArgs"])]
         events_only: bool,
         #[command(flatten)]
         scope: ScopeArgs,
         /// Also allow exporting footage
         #[arg(long)]
         export: bool,
+        #[command(flatten)]
+        limits: LimitArgs,
         #[command(flatten)]
         common: CommonArgs,
     },
@@ -183,14 +202,32 @@ pub enum AdminCommand {
 }
 
 impl GrantArgs {
-    fn grant(&self) -> anyhow::Result<Grant> {
-        Ok(Grant { role: self.role.into(), scope: self.scope.scope()?, export: self.export })
+    fn grant(&self, hub: &Client) -> anyhow::Result<Grant> {
+        self.limits.limit(Grant::new(self.role.into(), self.scope.scope()?, self.export), hub)
+    }
+}
+
+impl LimitArgs {
+    fn limit(&self, grant: Grant, hub: &Client) -> anyhow::Result<Grant> {
+        let limits = RoleLimits {
+            cameras: self.cameras.clone().map(BTreeSet::from_iter),
+            last_minutes: self.last_minutes.or(self.live_only.then_some(0)),
+        };
+        let grant = Grant { limits, ..grant };
+        grant.check().map_err(anyhow::Error::msg)?;
+        if grant.is_limited() {
+            // Release 0.4.0 would give the role without its limits.
+            hub.fetch::<ApprovalList>("/approvals")
+                .context("can't confirm that the hub knows limited roles, which 0.4.0 doesn't")?;
+        }
+        Ok(grant)
     }
 }
 
 impl From<RoleName> for Role {
     fn from(name: RoleName) -> Self {
         match name {
+            RoleName::Auditor => Self::Auditor,
             RoleName::Viewer => Self::Viewer,
             RoleName::Operator => Self::Operator,
             RoleName::Administrator => Self::Administrator,
@@ -223,7 +260,7 @@ impl UserCommand {
                 Ok((list, text))
             }),
             UserCommand::Add { name, single_sign_on, grant, common } => common.run(|hub| {
-                let (user, grants) = (UserName::new(name)?, vec![grant.grant()?]);
+                let (user, grants) = (UserName::new(name)?, vec![grant.grant(hub)?]);
                 let password = match single_sign_on {
                     true => None,
                     false => Some(read_password(&format!("Password for {name}: "))?),
@@ -233,7 +270,7 @@ impl UserCommand {
             }),
             UserCommand::Set { name, grant, common } => common.run(|hub| {
                 let path = format!("/users/{}/grants", segment(name)?);
-                let answer = change(hub, Method::PUT, &path, Some(&[grant.grant()?]))?;
+                let answer = change(hub, Method::PUT, &path, Some(&[grant.grant(hub)?]))?;
                 Ok((answer, format!("Changed {name}; this also applies to active sessions.\n")))
             }),
             UserCommand::Password { name, common } => common.run(|hub| {
@@ -275,26 +312,30 @@ impl TokenCommand {
                 let text = describe_tokens(&list.tokens);
                 Ok((list, text))
             }),
-            TokenCommand::Add { name, days, role, events_only, scope, export, common } => common.run(|hub| {
-                let scope = scope.scope()?;
-                let posts_events = events_only.then(|| scope.clone());
-                let grants =
-                    Vec::from_iter(role.map(|role| Grant { role: role.into(), scope, export: *export }));
-                let body = NewToken { name: UserName::new(name)?, days: *days, grants, posts_events };
-                let answer = hub.call::<Outcome<CreatedToken>>(Method::POST, "/tokens", Some(&body))?;
-                if answer.result.posts_events != body.posts_events {
-                    // That token has no rights at all.
-                    let path = format!("/tokens/{}", segment(name)?);
-                    hub.call::<Outcome<RemovedToken>>(Method::DELETE, &path, None::<&()>)?;
-                    anyhow::bail!(
-                        "{} is of a release that takes no events: update the hub first",
-                        hub.base()
+            TokenCommand::Add { name, days, role, events_only, scope, export, limits, common } => {
+                common.run(|hub| {
+                    let scope = scope.scope()?;
+                    let posts_events = events_only.then(|| scope.clone());
+                    let grants = Vec::from_iter(
+                        role.map(|role| limits.limit(Grant::new(role.into(), scope, *export), hub))
+                            .transpose()?,
                     );
-                }
-                eprintln!("This token is shown only once; it expires in {days} days:");
-                let text = format!("{}\n", answer.result.token);
-                Ok((answer, text))
-            }),
+                    let body = NewToken { name: UserName::new(name)?, days: *days, grants, posts_events };
+                    let answer = hub.call::<Outcome<CreatedToken>>(Method::POST, "/tokens", Some(&body))?;
+                    if answer.result.posts_events != body.posts_events {
+                        // That token has no rights at all.
+                        let path = format!("/tokens/{}", segment(name)?);
+                        hub.call::<Outcome<RemovedToken>>(Method::DELETE, &path, None::<&()>)?;
+                        anyhow::bail!(
+                            "{} is of a release that takes no events: update the hub first",
+                            hub.base()
+                        );
+                    }
+                    eprintln!("This token is shown only once; it expires in {days} days:");
+                    let text = format!("{}\n", answer.result.token);
+                    Ok((answer, text))
+                })
+            }
             TokenCommand::Remove { name, removal, common } => common.run(|hub| {
                 let path = format!("/tokens/{}", segment(name)?);
                 removal.run::<RemovedToken>(hub, (name, &path), |removed| removed.made.as_ref())
@@ -365,13 +406,13 @@ fn change(
     hub.call(method, path, body)
 }
 
-fn with_message<T>(answer: Verbatim<Outcome<T>>) -> (Verbatim<Outcome<T>>, String) {
+pub(super) fn with_message<T>(answer: Verbatim<Outcome<T>>) -> (Verbatim<Outcome<T>>, String) {
     let text = format!("Done: {}.\n", answer.message);
     (answer, text)
 }
 
 /// A name as a part of a path.
-fn segment(name: &str) -> anyhow::Result<String> {
+pub(super) fn segment(name: &str) -> anyhow::Result<String> {
     Ok(url::form_urlencoded::byte_serialize(UserName::new(name)?.as_str().as_bytes()).collect())
 }
 
@@ -416,17 +457,8 @@ fn ways_in(password: Option<&str>, identity: Option<&ProviderIdentity>) -> Strin
 }
 
 fn in_words(grant: &Grant) -> String {
-    let role = match grant.role {
-        Role::Viewer => "viewer",
-        Role::Operator => "operator",
-        Role::Administrator => "administrator",
-    };
-    let at = match &grant.scope {
-        Scope::All => "all sites".to_owned(),
-        Scope::Sites(sites) => sites.iter().map(SiteId::as_str).collect::<Vec<_>>().join(", "),
-        Scope::Label { name, value } => format!("sites with {name}={value}"),
-    };
-    format!("{role} of {at}{}", if grant.export { ", with export" } else { "" })
+    let Grant { role, scope, export, limits } = grant;
+    format!("{} of {scope}{limits}{}", role.name(), if *export { ", with export" } else { "" })
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
 //! `holdfast audit`.
 
+use anyhow::{Context, ensure};
 use api::audit::{AuditOutcome, AuditRecord, AuditRecords, RecordId};
 use url::form_urlencoded::Serializer;
 
 use super::common::CommonArgs;
-use super::range::RangeArgs;
+use super::range::{Range, RangeArgs};
 use super::table::{Table, Tone, cell};
 use super::time::{Clock, FORMS};
 use crate::client::clean;
@@ -21,6 +22,12 @@ pub struct Args {
     /// Show only actions on this site
     #[arg(long)]
     site: Option<String>,
+    /// Show only actions on this camera
+    #[arg(long, value_name = "SITE/CAMERA", conflicts_with = "site")]
+    camera: Option<String>,
+    /// Show who has ever got the footage of this time; a whole minute such as 14:05 stands for its 60 seconds
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, conflicts_with_all = ["from", "to"])]
+    footage: Option<String>,
     /// Show only `export`, `play`, `watchLive` or `signIn`, however it was done; or any other operation of the API
     #[arg(long)]
     action: Option<String>,
@@ -37,15 +44,25 @@ pub struct Args {
 /// `holdfast audit`. Fails if the log was tampered with.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
-    let range = args.range.read(&clock)?;
+    let camera = args
+        .camera
+        .as_ref()
+        .map(|name| name.split_once('/').context("--camera takes SITE/CAMERA"))
+        .transpose()?;
+    let site = camera.map(|(site, _)| site).or(args.site.as_deref());
+    let range = match &args.footage {
+        Some(text) => Range::moment("--footage", text, &clock)?,
+        None => args.range.read(&clock)?,
+    };
     let target = args.common.open()?;
-    let (from, to) =
-        args.site.as_ref().map_or((range.from, range.to), |site| range.at_site(site, &target, &clock));
+    let (from, to) = site.map_or((range.from, range.to), |site| range.at_site(site, &target, &clock));
     let mut query = Serializer::new(String::new());
-    query.append_pair("from", &from.0.to_string()).append_pair("to", &to.0.to_string());
+    let keys = if args.footage.is_some() { ["footage_from", "footage_to"] } else { ["from", "to"] };
+    query.append_pair(keys[0], &from.0.to_string()).append_pair(keys[1], &to.0.to_string());
     let filters = [
         ("who", args.who.as_deref()),
-        ("site", args.site.as_deref()),
+        ("site", site),
+        ("camera", camera.map(|(_, camera)| camera)),
         ("action", args.action.as_deref()),
         ("outcome", args.refused.then_some("refused")),
         ("without_stills", args.without_stills.then_some("true")),
@@ -53,10 +70,24 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     query.extend_pairs(filters.into_iter().filter_map(|(name, value)| Some((name, value?))));
     let found = target.fetch_pages::<AuditRecords>(&format!("/audit?{}", query.finish()))?;
 
+    ensure!(
+        found.by_footage || (camera.is_none() && args.footage.is_none()),
+        "{} can't search by camera or footage: update it first",
+        target.base()
+    );
+    if let Some((site, camera)) = camera.filter(|_| found.records.is_empty()) {
+        // A slip in the name must not look as if nobody had seen it.
+        target.fetch::<serde_json::Value>(&format!("/sites/{site}/event-marks?camera={camera}"))?;
+    }
     let mut table = Table::with_heading(&["TIME", "WHO", "FROM", "ACTION", "TARGET", "DETAIL"]);
     found.records.iter().for_each(|record| add_to(record, &mut table, &clock));
     let mut text = if found.records.is_empty() {
-        "No audit records in this time range.\n".to_owned()
+        match args.footage {
+            Some(_) => {
+                format!("The audit log names nobody who has got footage of {}.\n", clock.show_range(from, to))
+            }
+            None => "No audit records in this time range.\n".to_owned(),
+        }
     } else {
         table.render(super::colours())
     };
@@ -72,6 +103,9 @@ fn add_to(record: &AuditRecord, table: &mut Table, clock: &Clock) {
         (site, _) => site.clone().unwrap_or_default(),
     };
     let footage = match (record.footage_from_us, record.footage_to_us) {
+        (Some(from), Some(to)) if record.open => {
+            format!("{}, and on for up to 10 min", clock.show_range(from, to))
+        }
         (Some(from), Some(to)) if from < to => clock.show_range(from, to),
         _ => String::new(),
     };
@@ -81,13 +115,20 @@ fn add_to(record: &AuditRecord, table: &mut Table, clock: &Clock) {
         AuditOutcome::Failed => format!("{} FAILED", record.action),
         AuditOutcome::Other(outcome) => format!("{} {}", record.action, outcome.to_uppercase()),
     };
-    let detail = [footage, record.detail.clone()].into_iter().filter(|part| !part.is_empty());
+    let reported = record
+        .reported_by
+        .as_ref()
+        .zip(record.happened_us)
+        .map(|(site, at)| format!("on the machine of {site} at {}", clock.short(at)));
+    let detail = [footage, record.detail.clone(), reported.unwrap_or_default()]
+        .into_iter()
+        .filter(|part| !part.is_empty());
     table.row([
         cell(clock.full(record.at_us)),
         cell(clean(&record.who)),
         cell(record.from.clone().unwrap_or_default()),
-        cell(action).tone(Tone::of(record.outcome == AuditOutcome::Done)),
-        cell(place),
+        cell(clean(&action)).tone(Tone::of(record.outcome == AuditOutcome::Done)),
+        cell(clean(&place)),
         cell(clean(&detail.collect::<Vec<_>>().join("; "))),
     ]);
 }

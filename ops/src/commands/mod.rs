@@ -5,6 +5,7 @@
 
 pub mod account;
 pub mod alert;
+pub mod approval;
 pub mod audit;
 pub mod ca;
 mod camera;

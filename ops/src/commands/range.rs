@@ -72,6 +72,15 @@ impl Range {
         }
     }
 
+    /// A second, or a minute if it begins on one.
+    pub(super) fn moment(option: &'static str, text: &str, clock: &Clock) -> anyhow::Result<Self> {
+        let typed = clock.read(option, text, Role::Past)?;
+        let (from, seconds) =
+            (micros(&typed), if typed.at.as_microsecond() % 60_000_000 == 0 { 60 } else { 1 });
+        ensure!(from < clock.now, "{option} is {}, which is in the future", clock.full(from));
+        Ok(Self { from, to: from + Duration::from_secs(seconds), typed: vec![typed] })
+    }
+
     pub(super) fn past_or_future(from: &str, to: &str, clock: &Clock) -> anyhow::Result<Self> {
         Self::read(Some(from), Some(to), Role::Start, clock)?.in_order(clock)
     }

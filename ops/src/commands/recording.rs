@@ -46,6 +46,7 @@ pub(super) fn sentence(camera: &CameraRecording, clock: &Clock) -> String {
     match camera.recorder() {
         CurrentRecorder::Site => "recorded by the site".to_owned(),
         CurrentRecorder::Standby(host) => format!("recorded by standby {host} {since}"),
+        CurrentRecorder::NotScheduled => camera.reason().to_owned(),
         CurrentRecorder::Nobody => format!("NOT RECORDED {since}: {}", camera.reason()),
         CurrentRecorder::Unknown => format!("unknown {since}: {}", camera.reason()),
     }

@@ -53,6 +53,9 @@ struct SetArgs {
     /// Delete the oldest footage of each camera that has more: a number, or `unlimited`
     #[arg(long, value_name = "GB", value_parser = limit)]
     gb: Option<RetentionLimit>,
+    /// Limit the sites' own copies too, and show what will apply where. Otherwise only the hub's copy is limited
+    #[arg(long, requires = "days", conflicts_with = "gb")]
+    everywhere: bool,
     #[command(flatten)]
     change: ChangeArgs,
 }
@@ -104,6 +107,14 @@ impl SetArgs {
     /// A limit that isn't given stays as it is.
     fn apply(&self) -> anyhow::Result<bool> {
         let rule = self.change.empty_rule()?;
+        if let Some(days) = self.days.filter(|_| self.everywhere) {
+            ensure!(
+                rule.camera.is_none(),
+                "--everywhere is for a whole site or --default. At its site, a camera has keep_days_max"
+            );
+            let site = rule.site.map(wire::SiteId::new).transpose()?;
+            return super::fleet::retention::set_everywhere(site, days, self.change.yes, &self.change.common);
+        }
         let list = self.change.common.target.open()?.fetch::<RetentionList>(PATH)?.value.typed;
         let known = list.rules.iter().find(|known| known.site == rule.site && known.camera == rule.camera);
         let (days, gb) = known.map_or((None, None), |known| (known.days, known.gb));

@@ -44,6 +44,9 @@ pub struct Args {
     /// Accept only footage that this recorder's key has signed, which excludes the hub; may be repeated
     #[arg(long, value_name = "HEX")]
     recorder_key: Vec<RecorderPublicKey>,
+    /// Accept a masked copy, which otherwise fails because it isn't the original
+    #[arg(long)]
+    masked: bool,
     /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
@@ -57,15 +60,23 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         recorder_keys: args.recorder_key.clone(),
     };
     let (report, bytes) = check_with(&args.export, &trust)?;
-    let passes = if trust.is_given() { report.verdict == Verdict::Verified } else { report.ok };
+    let passes = match report.verdict {
+        Verdict::Masked => args.masked,
+        verdict if trust.is_given() => verdict == Verdict::Verified,
+        _ => report.ok,
+    };
     let differing = differing_fingerprints(&report, &trust);
     if args.json {
         let mut json = to_json(&report, &args.export, bytes);
         (json["ok"], json["verified"]) = (passes.into(), passes.into());
+        json["masked"] = json!(report.masked);
         json["fingerprint_differs"] = differing.is_some().into();
         print_json(&json)?;
     } else {
         print(&(differing.unwrap_or_default() + &describe(&report, &args.export, bytes, &Clock::system())))?;
+        if report.verdict == Verdict::Masked && !passes {
+            print("NOT ok    a masked copy is accepted only with --masked\n")?;
+        }
     }
     Ok(passes)
 }
@@ -209,7 +220,9 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
     }
     let fragments = human::count(report.fragments, "fragment");
     let segments = human::count(report.segments, "segment");
-    fact("frames", format!("{} in {fragments} of {segments}", report.frames));
+    if report.masked.is_none() {
+        fact("frames", format!("{} in {fragments} of {segments}", report.frames));
+    }
     if let Some(offset) = report.clock_offset_us.map(ClockOffset).filter(|offset| offset.0 != 0) {
         fact("clock", format!("the recorder's clock was {offset}; times are the hub's"));
     }

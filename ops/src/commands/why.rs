@@ -120,6 +120,7 @@ fn headline(site: &str, recording: &SiteRecording, names: &SiteNames, clock: &Cl
                     let down = if recording.recorder_down { "the recorder is down; " } else { "" };
                     format!("{down}{all} recorded by standby {host} {}", recording::since(first, clock))
                 }
+                CurrentRecorder::NotScheduled => first.reason().to_owned(),
                 CurrentRecorder::Nobody =>
                     format!("NOT RECORDED {}: {}", recording::since(first, clock), first.reason()),
                 CurrentRecorder::Unknown => {

@@ -422,7 +422,8 @@ fn templates_show_the_defaults() {
                 secret_access_key_file = \"store-secret\"\nca = \"store-ca.pem\"\ncache_mb = 500000\nstandby_room_mb = 50000\nlock_days = 14\n\
                 [openid]\nissuer = \"https://login.example.com/\"\nclient_id = \"holdfast\"\n\
                 hub = \"https://hub.example.com:8080/\"\ngroups_scope = \"groups\"\n\
-                [[openid.group]]\nname = \"security\"\nrole = \"operator\"\nsites = [\"shop-1\"]\n";
+                [[openid.group]]\nname = \"security\"\nrole = \"operator\"\nsites = [\"shop-1\"]\n\
+                cameras = [\"entrance\", \"till-*\"]\nlast_minutes = 60\n";
     let bare = reload(file, &format!("{HTTPS}{ACME}{RTSP}{bare}{ALERTS}"), load_hub).unwrap();
     assert_eq!(format!("{full:?}"), format!("{bare:?}"));
 

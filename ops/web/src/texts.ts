@@ -3,9 +3,11 @@
 import { events, search } from './events/texts';
 import { count, locale, number } from './lib/count';
 import { alerts } from './pages/alerts/texts';
+import { approvals } from './pages/approvals/texts';
 import { cameraSettings } from './pages/camera-settings/texts';
 import { exporting } from './pages/exports/texts';
 import { hub } from './pages/hub/texts';
+import { masking } from './pages/masking/texts';
 import { pairs } from './pages/pairs/texts';
 import { deletions } from './pages/problems/deletion-texts';
 import { silences } from './pages/problems/silence-texts';
@@ -22,6 +24,8 @@ import { sources } from './sources/texts';
 export const t = {
   locale,
   number,
+  approvals,
+  masking,
   events,
   search,
   exports: exporting,
@@ -267,6 +271,7 @@ export const t = {
     recorded: (bySite: number, byStandby: number, all: number) =>
       `${number(bySite + byStandby)} of ${count(all, 'camera')} recorded right now${byStandby ? `, ${number(byStandby)} of them by a standby` : ''}.`,
     seeProblems: (n: number) => (n ? `See ${count(n, 'problem')}` : 'See the last 24 hours'),
+    notScheduled: (n: number) => `${count(n, 'camera is', 'cameras are')} outside the hours of recording.`,
     withoutCameras: (n: number) => `${count(n, 'site has', 'sites have')} no cameras yet.`,
     none: 'There are no sites to show.',
     groupBy: 'Group by',
@@ -328,6 +333,7 @@ export const t = {
     manageCameras: 'Add or change cameras',
     noCameras: 'No cameras to show.',
     notRecorded: 'Not recorded',
+    notScheduled: 'Outside its hours',
     notConfigured: 'No longer configured',
     actions: 'Actions',
     failBack: 'Hand back to the site',
@@ -499,8 +505,9 @@ export const t = {
     activity: 'Activity',
     rights: 'Rights',
     role: 'Role',
-    roles: { viewer: 'Viewer', operator: 'Operator', administrator: 'Administrator' },
+    roles: { viewer: 'Viewer', operator: 'Operator', administrator: 'Administrator', auditor: 'Auditor' },
     roleTexts: {
+      auditor: 'Reads the audit log, and sees no pictures.',
       viewer: 'Sees states, live pictures and recordings.',
       operator: 'Also fails sites over, runs drills and places holds.',
       administrator: 'Also manages cameras and, for all sites, accounts and machines.',
@@ -510,6 +517,13 @@ export const t = {
     siteIds: 'Site IDs',
     label: 'Label',
     mayExport: 'May export footage',
+    onlyCameras: 'Only these cameras',
+    onlyCamerasHint: 'IDs or patterns, such as entrance, till-*. Empty for all.',
+    onlyMinutes: 'Only the last minutes',
+    onlyMinutesHint: '0 for live pictures only. Empty for all recordings.',
+    limits: (cameras?: string[] | null, minutes?: number | null) =>
+      (cameras ? `, only ${cameras.join(' and ')}` : '') +
+      (minutes == null ? '' : minutes ? `, only the last ${minutes} min` : ', only live'),
     addRole: 'Add another role',
     where: (scope: 'all' | 'sites' | 'label', where: string) =>
       ({ all: 'all sites', sites: where, label: `sites with ${where}` })[scope],
@@ -537,6 +551,10 @@ export const t = {
     text: 'Who changed something, saw footage or was refused. The newest come first.',
     day: (zone: string) => `Day (${zone})`,
     preview: 'Preview only',
+    footage: 'Saw footage of',
+    footageHint: 'Such as yesterday 14:05.',
+    open: 'The view went on.',
+    reported: (site: string, time: string) => `At the recorder of ${site}, ${time}`,
     withoutStills: 'All but still pictures',
     stillsLeftOut: 'The still pictures that people were shown are in the log too, but not listed here.',
     showStills: 'List them too',
@@ -554,6 +572,8 @@ export const t = {
     outcomes: { done: 'Done', refused: 'Refused', failed: 'Failed' } as Record<string, string>,
     describe: (operation: string) =>
       operation
+        .replace(/^play$/, 'openPlaylist')
+        .replace('getSegment', 'play')
         .replace(/[A-Z]/g, ' $&')
         .toLowerCase()
         .replace(/^./, (first) => first.toUpperCase()),

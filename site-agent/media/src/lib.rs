@@ -12,6 +12,7 @@ mod fragment;
 pub mod frame;
 mod header;
 mod index;
+pub mod masked_copy;
 pub mod nal;
 pub mod pictures;
 pub mod preview;

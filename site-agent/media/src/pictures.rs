@@ -102,7 +102,7 @@ fn field(cursor: &mut Cursor<'_>, flag: u32, absent: u32) -> Option<u32> {
 }
 
 /// Moves the first frame to `start`, and lets each last until the next one, or `end`.
-fn fit(frames: &mut Vec<Sample>, (start, end): (i64, i64)) {
+pub(crate) fn fit(frames: &mut Vec<Sample>, (start, end): (i64, i64)) {
     let (shift, mut earliest) = (start.saturating_sub(frames.first().map_or(0, |first| first.dts)), start);
     frames.retain_mut(|frame| {
         frame.dts = frame.dts.saturating_add(shift).max(earliest);

@@ -18,10 +18,10 @@ use crate::seekable::{SeekableWriter, read_fragmented};
 use crate::timeline::rescale;
 
 /// A piece ends at the first keyframe after this length or this size.
-const PIECE_90K: i64 = 20 * VIDEO_TIMESCALE as i64;
-const PIECE_BYTES: usize = 32 << 20;
+pub(crate) const PIECE_90K: i64 = 20 * VIDEO_TIMESCALE as i64;
+pub(crate) const PIECE_BYTES: usize = 32 << 20;
 /// A piece is converted in memory.
-const PIECE_BYTES_MAX: usize = 128 << 20;
+pub(crate) const PIECE_BYTES_MAX: usize = 128 << 20;
 
 /// Writes a seekable file with the times and the sound of `export`, and returns its length. `convert` gets the pictures piece by
 /// piece, and has to keep the span of each.
@@ -41,7 +41,7 @@ fn copy_pieces(
     let front =
         [boxes.expect(b"ftyp").map_err(io::Error::other)?, boxes.expect(b"moov").map_err(io::Error::other)?];
     let Header { video, audio, .. } = Header::parse_export(&front.concat()).map_err(io::Error::other)?;
-    let mut copy = CopyWriter { file: SeekableWriter::begin(file)?, audio, sequence: 0 };
+    let mut copy = CopyWriter::begin(file, VIEWING_COPY_MARK, audio)?;
     let (mut piece, mut sound, mut bytes) = (Pictures { track: video, frames: Vec::new() }, Vec::new(), 0);
     while let Some((kind, moof)) = boxes.next_box().map_err(io::Error::other)? {
         if &kind != b"moof" {
@@ -63,22 +63,31 @@ fn copy_pieces(
         sound.push(audio);
     }
     copy.append(&convert(&piece)?, &sound)?;
-    copy.file.finish()
+    copy.finish()
 }
 
-struct CopyWriter<W> {
+pub(crate) struct CopyWriter<W> {
     file: SeekableWriter<W>,
     audio: Option<AudioTrack>,
     /// Of the last fragment.
     sequence: u32,
 }
 
-impl<W: Write> CopyWriter<W> {
+impl<W: Write + Seek> CopyWriter<W> {
+    pub(crate) fn begin(file: W, mark: &[u8], audio: Option<AudioTrack>) -> io::Result<Self> {
+        let mut file = SeekableWriter::begin(file)?;
+        file.write_all(mark)?;
+        Ok(Self { file, audio, sequence: 0 })
+    }
+
+    pub(crate) fn finish(self) -> io::Result<u64> {
+        self.file.finish()
+    }
+
     /// `sound` is in the runs of the export, between which it may have holes. Each run stays beside its pictures, so that a player
     /// can read the file from front to back.
-    fn append(&mut self, pictures: &Pictures, sound: &[Vec<Sample>]) -> io::Result<()> {
+    pub(crate) fn append(&mut self, pictures: &Pictures, sound: &[Vec<Sample>]) -> io::Result<()> {
         if self.sequence == 0 {
-            self.file.write_all(VIEWING_COPY_MARK)?;
             self.file.write_all(&init_segment(&pictures.track, self.audio.as_ref()))?;
         }
         let rate = self.audio.as_ref().map_or(VIDEO_TIMESCALE, |audio| audio.clock_rate);

@@ -3,6 +3,7 @@
 use archive::ArchiveError;
 
 use crate::export::ExportError;
+use crate::footage::OutOfSight;
 
 /// The texts are meant for the viewer.
 #[derive(Debug, thiserror::Error)]
@@ -16,6 +17,8 @@ pub enum PlaybackError {
     /// The viewer has reached a limit that applies to each viewer.
     #[error("{0}")]
     ViewerLimit(String),
+    #[error(transparent)]
+    OutOfSight(#[from] OutOfSight),
     /// Trying again may help.
     #[error("{0}")]
     Busy(String),

@@ -1,5 +1,6 @@
 //! Where the footage of a stream is read.
 
+use access::Sight;
 use archive::others::{OtherArchives, OwnStream};
 use archive::timeline::runs::SiteRunIndex;
 use archive::timeline::{MisdatedFootage, Timeline, TimelineContext};
@@ -7,6 +8,7 @@ use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, SegmentReader};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
+#[derive(Clone)]
 pub struct StreamFootage<'a> {
     pub archive: &'a ArchiveReader,
     pub tails: &'a dyn UnfinishedSegments,
@@ -16,6 +18,8 @@ pub struct StreamFootage<'a> {
     pub stream: &'a StreamId,
     /// Explains gaps. Its `now` is ignored.
     pub context: TimelineContext,
+    /// No playlist, feed, export or still has a frame outside it.
+    pub sight: Sight,
 }
 
 impl<'a> StreamFootage<'a> {
@@ -33,6 +37,7 @@ impl<'a> StreamFootage<'a> {
             site,
             stream,
             context: TimelineContext::default(),
+            sight: Sight::unlimited(),
         }
     }
 
@@ -44,6 +49,10 @@ impl<'a> StreamFootage<'a> {
             range,
             context,
         )
+    }
+
+    pub(crate) fn check_sight(&self, range: (UnixMicros, UnixMicros)) -> Result<(), OutOfSight> {
+        self.sight.covers(range).then_some(()).ok_or(OutOfSight)
     }
 
     /// The timeline of its stored times, without any other footage that is stored under them.
@@ -77,3 +86,7 @@ impl<'a> StreamFootage<'a> {
         self.others.reader(self.archive, ledger, segment)
     }
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("this footage is of a time that you may not see")]
+pub struct OutOfSight;

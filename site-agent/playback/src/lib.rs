@@ -1,6 +1,7 @@
 //! Turns the footage of one archive into what viewers get: live pictures, playlists, exports and stills.
 //!
-//! It knows neither the protocol that carries them nor who may see what. Functions that aren't `async` read files and the
+//! It knows neither the protocol that carries them nor who asks: it is given the times that may be seen.
+//! Functions that aren't `async` read files and the
 //! index, so a server calls them on blocking threads, and limits how many run at once.
 
 mod edges;
@@ -11,6 +12,9 @@ pub mod ffmpeg;
 mod footage;
 pub mod hls;
 pub mod live;
+pub mod masking;
+mod playlist;
+mod recordings;
 pub mod still;
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use media::VIDEO_TIMESCALE;
 use media::pictures::Pictures;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::process::Child;
+use tokio::process::{Child, ChildStdin};
 use tokio::sync::mpsc;
 use wire::shares::{Place, Places, Queue, SharedLimit, Turn, current_caller};
 
@@ -25,7 +25,7 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Enough for a tile to notice that its place is recalled.
 const TILE_TURN_TIMEOUT: Duration = Duration::from_secs(1);
 const WAITING_MAX: usize = 1000;
-const PIECE_CPU_SECONDS_MAX: u64 = 120;
+pub(crate) const PIECE_CPU_SECONDS_MAX: u64 = 120;
 /// A thread with a low priority may get a tenth of a core.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(10 * PIECE_CPU_SECONDS_MAX);
 const PIECE_BYTES_MAX: u64 = 128 << 20;
@@ -73,7 +73,7 @@ impl Transcoders {
 }
 
 /// Leaves out the first `skip_90k` of the pictures. The process is killed when it is dropped.
-fn spawn(input_options: &[&str], skip_90k: i64, cpu_seconds_max: u64) -> io::Result<Child> {
+pub(crate) fn spawn(input_options: &[&str], skip_90k: i64, cpu_seconds_max: u64) -> io::Result<Child> {
     let mut command = sandbox::ffmpeg_command(input_options, cpu_seconds_max)?;
     if skip_90k > 0 {
         // A millisecond less, so that rounding doesn't cost the first frame.
@@ -105,26 +105,40 @@ fn spawn(input_options: &[&str], skip_90k: i64, cpu_seconds_max: u64) -> io::Res
 /// run at once.
 pub async fn convert(pictures: &Pictures, start_90k: i64) -> io::Result<Pictures> {
     let (first_90k, end_90k) = pictures.span_90k();
-    // ffmpeg would hold pictures back for longer than their refresh takes.
-    let options: &[&str] = if pictures.track.refreshes_gradually() { &["-flags2", "+showall"] } else { &[] };
-    let mut process = spawn(options, start_90k.saturating_sub(first_90k), PIECE_CPU_SECONDS_MAX)?;
-    let (mut input, output) =
-        process.stdin.take().zip(process.stdout.take()).ok_or(io::ErrorKind::BrokenPipe)?;
-    let write = async move {
+    let process =
+        spawn(decoder_options(pictures), start_90k.saturating_sub(first_90k), PIECE_CPU_SECONDS_MAX)?;
+    encode(process, (start_90k, end_90k), |mut input| async move {
         let _ = input.write_all(&pictures.to_mp4()).await; // its exit status says if it has given up
-    };
+        Ok(())
+    })
+    .await
+}
+
+pub(crate) fn decoder_options(pictures: &Pictures) -> &'static [&'static str] {
+    // ffmpeg would hold pictures back for longer than their refresh takes.
+    if pictures.track.refreshes_gradually() { &["-flags2", "+showall"] } else { &[] }
+}
+
+/// What a process from [`spawn`] makes of the input that `feed` writes.
+pub(crate) async fn encode<F: Future<Output = io::Result<()>>>(
+    mut process: Child,
+    span_90k: (i64, i64),
+    feed: impl FnOnce(ChildStdin) -> F,
+) -> io::Result<Pictures> {
+    let (input, output) = process.stdin.take().zip(process.stdout.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+    let write = feed(input);
     let read = async move {
         let mut mp4 = Vec::new();
         output.take(PIECE_BYTES_MAX).read_to_end(&mut mp4).await.map(|_| mp4)
     };
     let ended =
         tokio::time::timeout(PIECE_TIMEOUT, async { tokio::join!(write, read, process.wait()) }).await;
-    let ((), mp4, status) = ended.map_err(|_| io::Error::other("the conversion took too long"))?;
-    let (mp4, status) = (Bytes::from(mp4?), status?);
+    let (fed, mp4, status) = ended.map_err(|_| io::Error::other("the conversion took too long"))?;
+    let (mp4, status) = (Bytes::from(fed.and(mp4)?), status?);
     if !status.success() {
         return Err(io::Error::other(format!("ffmpeg can't convert this video ({status})")));
     }
-    Pictures::read_encoded(&mp4, (start_90k, end_90k))
+    Pictures::read_encoded(&mp4, span_90k)
         .map_err(|error| io::Error::other(format!("ffmpeg has made no picture of this video: {error}")))
 }
 

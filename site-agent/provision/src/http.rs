@@ -73,9 +73,11 @@ async fn find_cameras(
     responses((status = 200, body = CameraTrial)))]
 async fn try_camera(
     daemon: Daemon,
+    Extension(caller): Extension<Caller>,
     Path(site): Path<String>,
     Json(definition): Json<CameraDefinition>,
 ) -> Audited<CameraTrial> {
+    serve::sight(&caller, Right::Administer, (&site, &definition.id))?;
     let site = Site::open(daemon, &site).await?;
     let planner = Planner { site: &site.id, catalog: &site.cameras.mirror.catalog };
     let (camera, settings) = (definition.id.clone(), planner.settings(definition).map_err(rejection_error)?);
@@ -192,9 +194,11 @@ struct MulticastQuery {
     responses((status = 200, body = String, content_type = "application/sdp")))]
 async fn get_multicast_file(
     daemon: Daemon,
+    Extension(caller): Extension<Caller>,
     Path((site, camera)): Path<(String, String)>,
     Query(MulticastQuery { stream }): Query<MulticastQuery>,
 ) -> Result<(Extension<AuditDetails>, [(HeaderName, String); 2], String), ApiError> {
+    serve::sight(&caller, Right::View, (&site, &camera))?;
     let site = Site::open(daemon, &site).await?;
     let stream = stream.filter(|name| !name.is_empty()).map(|name| excerpt(&name));
     match site.ask(Request::Multicast { camera: excerpt(&camera), stream }).await? {

@@ -5,6 +5,7 @@ use std::io;
 use api::cameras::{
     CameraDiagnosis, CameraSearch, CameraTrial, FoundDevices, JPEG_DATA_URL_PREFIX, TestedStream,
 };
+use audit::{LogHead, OwnRecords};
 use catalog::keep::SiteKeep;
 use catalog::settings::{SettingsReport, SiteSettings};
 use catalog::{CameraSettings, Catalog, CatalogChange, ChangeId, Rejection};
@@ -59,6 +60,10 @@ pub enum Request {
         camera: String,
         stream: Option<String>,
     },
+    /// The site answers once its audit log has records that the hub lacks. `stored` is the end of the last answer.
+    Audit {
+        stored: Option<LogHead>,
+    },
 }
 
 /// All members are from one state of the control log.
@@ -110,6 +115,7 @@ pub enum Response {
     },
     /// The stream isn't received from a group, for this reason.
     NoMulticast(String),
+    Audit(OwnRecords),
     Rejected(Rejection),
     /// Nothing was changed. The request may succeed later.
     Failed(String),

@@ -127,6 +127,7 @@ fn convert(id: &str, settings: &CameraSettings) -> Result<Camera, String> {
         analysis: Default::default(),
         priority: settings.priority,
         single_session: settings.single_session,
+        schedule: None,
         card: onvif.is_some() && !settings.single_session,
         onvif: onvif.map(|service| Arc::new(OnvifClient::new(service.value))),
         onvif_events: false,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rtsp_types::{StatusCode, headers};
-use serve::{Viewer, Viewing};
+use serve::{Viewer, Viewing, Watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use wire::shares::{Places, SharedLimit};
@@ -66,22 +66,28 @@ pub(crate) struct Session {
     is_playing: bool,
     /// The client has had no sender report since `PLAY`.
     needs_reports: bool,
-    revocation: AbortOnDropHandle<()>,
+    admitted: Admitted,
     _seat: Seat,
+}
+
+struct Admitted {
+    watch: Watch,
+    _checks: AbortOnDropHandle<()>,
 }
 
 impl View {
     /// `None`: live. The right is checked again and again for as long as the result is kept.
-    async fn admit(&self, period: Option<Period>) -> Result<AbortOnDropHandle<()>, Refusal> {
+    async fn admit(&self, period: Option<Period>) -> Result<Admitted, Refusal> {
         let (viewer, Subject { site, stream, .. }) = (self.viewer.clone(), self.subject.clone());
         let replay = period.map(|Period { from, to }| serve::Replay { from, to });
-        viewer.admit(&site, &stream, replay).await?;
+        let watch = viewer.admit(&site, &stream, replay).await?;
         let stop = self.stop.clone();
-        Ok(AbortOnDropHandle::new(tokio::spawn(async move {
+        let checks = tokio::spawn(async move {
             let reason = viewer.until_revoked(&site, &stream, replay).await;
             tracing::info!(who = viewer.name(), %site, %stream, %reason, "ending an RTSP session");
             stop.cancel();
-        })))
+        });
+        Ok(Admitted { watch, _checks: AbortOnDropHandle::new(checks) })
     }
 
     fn live(&self) -> Source {
@@ -92,7 +98,7 @@ impl View {
     async fn footage(&self, period: Period) -> Result<Footage, Refusal> {
         let Subject { site, stream, .. } = self.subject.clone();
         let open = async {
-            let feed = self.context.viewing.recorded(site, stream, period.from, period.to).await?;
+            let feed = self.viewer.recorded(site, stream, period.from, period.to).await?;
             Footage::open(period, feed).await.map_err(Refusal::unavailable)
         };
         tokio::time::timeout(OPENING_MAX, open).await.map_err(|_| Refusal::unavailable(TOO_SLOW))?
@@ -126,7 +132,7 @@ impl Session {
             Refusal::new(StatusCode::NotEnoughBandwidth, format!("{refusal}; see rtsp.sessions_max"))
         })?;
         let seat = metrics.seat(place);
-        let revocation = view.admit(view.subject.period).await?;
+        let admitted = view.admit(view.subject.period).await?;
         let mut source = match view.subject.period {
             Some(period) => view.replay(view.footage(period).await?)?,
             None => view.live(),
@@ -143,7 +149,7 @@ impl Session {
             delivery,
             is_playing: false,
             needs_reports: false,
-            revocation,
+            admitted,
             _seat: seat,
         })
     }
@@ -188,7 +194,7 @@ impl Session {
                 self.seek(period).await.map(|()| true)?
             }
             Wish::Live if !is_live => {
-                self.revocation = self.view.admit(None).await?;
+                self.admitted = self.view.admit(None).await?;
                 self.source = self.view.live();
                 true
             }
@@ -225,14 +231,14 @@ impl Session {
 
     /// After an error, what was playing goes on.
     async fn seek(&mut self, period: Period) -> Result<(), Refusal> {
-        let revocation = self.view.admit(Some(period)).await?;
+        let admitted = self.view.admit(Some(period)).await?;
         let footage = self.view.footage(period).await?;
         self.check_codec(footage.tracks.video.codec)?;
         match &mut self.source {
             Source::Replay(replay) => replay.seek(footage).map_err(Refusal::unavailable)?,
             Source::Live(_) => self.source = self.view.replay(footage)?,
         }
-        self.revocation = revocation;
+        self.admitted = admitted;
         Ok(())
     }
 
@@ -270,6 +276,13 @@ impl Session {
 
     pub(crate) async fn send(&mut self, link: &mut Link, mut frames: Vec<Packets>) -> io::Result<()> {
         frames.retain(|frame| frame.fit(&self.description));
+        for picture in frames.iter().filter(|frame| frame.track == Track::Video) {
+            self.admitted
+                .watch
+                .deliver(picture.recorded, picture.recorded)
+                .await
+                .map_err(|refusal| io::Error::other(refusal.to_string()))?;
+        }
         for run in frames.chunk_by(|_, next| !next.is_jump) {
             if std::mem::take(&mut self.needs_reports) || run[0].is_jump {
                 self.report(link, Packetizer::report).await?;

@@ -32,13 +32,14 @@ pub fn decoder_gaps() -> Option<String> {
     files.into_iter().chain(network).reduce(|files, network| format!("{files}; {network}"))
 }
 
-/// A command that reads MP4 from its standard input. The caller adds the options of the output.
+/// A command that reads MP4 from its standard input, unless `input_options` name another format. The caller adds the options of the output.
 pub fn ffmpeg_command(input_options: &[&str], cpu_seconds_max: u64) -> io::Result<Command> {
     let mut command = Command::new("ffmpeg");
     command
         .args(["-v", "error", "-nostdin", "-protocol_whitelist", "pipe", "-threads", "1"])
+        .args(["-f", "mov"])
         .args(input_options)
-        .args(["-f", "mov", "-i", "pipe:0"])
+        .args(["-i", "pipe:0"])
         .env_clear()
         .env("PATH", PATH)
         .current_dir("/")

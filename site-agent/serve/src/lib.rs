@@ -42,6 +42,7 @@ pub use guard::auth::{
 };
 pub use guard::relayed::AuditedByOtherNode;
 pub use guard::rights::{Reach, needs, unlisted_get};
+pub use guard::sight::sight;
 pub use guard::token::Token;
 pub use http::client::{ListenerInfo, RemoteClient};
 pub use http::error::{ApiError, ErrorKind};
@@ -57,5 +58,6 @@ pub use router::{DaemonApi, DaemonRoutes, archive_routes, daemon_api, link_route
 pub use timeline::survey::{FootageSurvey, SurveyedSite};
 pub use ui::set_web_interface;
 pub use video::exports::links::could_be_link;
+pub use video::exports::typed::line as typed_line;
 pub use video::verifier::VERIFIER_PAGE;
-pub use viewing::{Replay, Viewer, Viewing};
+pub use viewing::{Replay, Viewer, Viewing, Watch};

@@ -20,23 +20,29 @@ async function verifyExport(blob, trust = new Trust(), onProgress = () => {}) {
   };
   try {
     const { fragmented, index } = await unwrap(blob);
-    ensure(!equal(await readBlob(fragmented.slice(0, VIEWING_COPY_MARK.length)), VIEWING_COPY_MARK), VIEWING_COPY);
-    const indexCheck = index && new IndexCheck();
+    const beginsWith = async (mark) => equal(await readBlob(fragmented.slice(0, mark.length)), mark);
+    ensure(!(await beginsWith(VIEWING_COPY_MARK)), VIEWING_COPY);
     report.seekable = Boolean(index);
-    const file = new FileBoxes(fragmented, (box) => {
-      indexCheck?.see(box);
-      onProgress(box.position / fragmented.size);
-    });
-    await verifyFragmented(file, report, trust);
-    // After another problem, the export may not have been read to its end.
-    const problem = report.problems.length === 0 && (await indexCheck?.problem(index));
-    if (problem) report.problems.push(problem);
+    if (index && (await beginsWith(MASKED_COPY_MARK))) await verifyMaskedCopy({ blob, end: index, trust }, report, onProgress);
+    else await verifyOriginal({ fragmented, index, trust }, report, onProgress);
   } catch (error) {
     report.problems.push(error.message);
   }
   report.gap_signers ??= report.gaps.map(() => null);
   report.problems_more = report.problems.splice(PROBLEMS_MAX).length;
   return { ok: report.problems.length === 0, verdict: verdictOf(report, trust), ...report };
+}
+
+async function verifyOriginal({ fragmented, index, trust }, report, onProgress) {
+  const indexCheck = index && new IndexCheck();
+  const file = new FileBoxes(fragmented, (box) => {
+    indexCheck?.see(box);
+    onProgress(box.position / fragmented.size);
+  });
+  await verifyFragmented(file, report, trust);
+  // After another problem, the export may not have been read to its end.
+  const problem = report.problems.length === 0 && (await indexCheck?.problem(index));
+  if (problem) report.problems.push(problem);
 }
 
 async function verifyFragmented(file, report, trust) {
@@ -52,6 +58,7 @@ async function verifyFragmented(file, report, trust) {
 
 function verdictOf(report, trust) {
   if (report.problems.length > 0) return "failed";
+  if (report.masked) return "masked";
   if (report.signatures_not_checked) return "unchecked";
   if (!report.exported || report.findings.some(({ kind }) => kind === "unsigned")) return "unsigned";
   return trust.isGiven ? "verified" : "unchecked";

@@ -93,6 +93,12 @@ class Wording {
       ];
     }
     if (verdict === "failed") return ["✕ Failed the check", "Don't rely on this file as it is. What is wrong is listed below."];
+    if (verdict === "masked") {
+      const signed = authority_checked
+        ? "It is unchanged since a machine of the given installation made and signed it."
+        : `Its maker was not checked: ${signatures_not_checked ?? "that takes the installation's certificate or fingerprint"}.`;
+      return ["A masked copy, not the original", "Parts of its pictures are painted over, and it has no sound.", signed];
+    }
     if (verdict === "verified") {
       const signer = authority_checked ? "a machine of the given installation" : "the given recorder's key";
       return ["✓ Verified", `Pictures, sound, times and order are unchanged since ${signer} signed them.`];
@@ -174,6 +180,7 @@ class Wording {
     const hasChoice = report.recorders.length > 1 || report.chosen_recorder !== null;
     const losses = report.frames_lost.map(([from_us, to_us]) => ({ from_us, to_us }));
     return [
+      { title: "What its maker states", rows: this.#masked() },
       { title: "The recorder's clock", rows: timed(report.clock ?? [], (part) => this.#clock(part)) },
       {
         title: "From another device than the camera",
@@ -200,6 +207,13 @@ class Wording {
       this.#fingerprints(),
       { title: "What signatures don't prove", items: report.exported ? LIMITS : [] },
     ];
+  }
+
+  #masked() {
+    if (!this.report.masked) return [];
+    const { masking, original_check } = this.report.masked;
+    const hidden = masking.mode === "hide" ? "What is inside the boxes" : "All but what is inside the boxes";
+    return [["Hidden", hidden], ["Boxes", String(masking.masks?.length)], ["Check of the original", original_check]];
   }
 
   #clock({ state, true_from_us: from, true_to_us: to }) {

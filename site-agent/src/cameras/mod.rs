@@ -23,7 +23,7 @@ use provision::messages::{Request, Response, catalog_digest};
 use provision::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
 use serve::{ApiError, ErrorKind};
 use service::state_file::StateFile;
-use tokio::sync::{Mutex, Semaphore};
+use tokio::sync::{Mutex, Semaphore, SetOnce};
 use wire::SiteId;
 
 pub(crate) use handover::Handover;
@@ -48,6 +48,8 @@ pub struct CameraService {
     inspections: Arc<Semaphore>,
     /// Of the latest changes and previews, oldest first.
     tested: Arc<Mutex<VecDeque<ChangeTest>>>,
+    /// Set once the audit log is open.
+    pub(crate) audit: Arc<SetOnce<audit::Outbox>>,
 }
 
 impl CameraService {
@@ -57,6 +59,7 @@ impl CameraService {
             changing: Arc::default(),
             inspections: Arc::new(Semaphore::new(INSPECTIONS_MAX)),
             tested: Arc::default(),
+            audit: Arc::default(),
         }
     }
 
@@ -88,6 +91,10 @@ impl CameraService {
         let task = match request {
             Request::Describe { known, wait } => return self.describe(&known, wait).await,
             Request::Settings(offer) => return settings::answer(store, *offer).await,
+            Request::Audit { stored } => {
+                let records = self.audit.wait().await.next(stored).await;
+                return records.map_or_else(|error| Response::Failed(error.to_string()), Response::Audit);
+            }
             Request::Restore(copy) => tokio::spawn(service.restore(copy)),
             Request::Apply(change) => tokio::spawn(service.apply_from_hub(change)),
             Request::Search(query) => tokio::spawn(service.in_turn(search::run(store, query))),

@@ -120,7 +120,15 @@ pub(super) async fn picture(
     settings: &CameraSettings,
 ) -> Result<CameraTrial, Rejection> {
     store.forget_other_cameras();
-    let camera = candidate(store, id, settings, Purpose::Show).await?;
+    let mut camera = candidate(store, id, settings, Purpose::Show).await?;
+    // Under any id, it would be a live picture from outside the hours.
+    let (config, address) = (store.config.now(), address_of(&camera.streams[0].url));
+    let same = config
+        .cameras
+        .iter()
+        .filter(|other| other.streams.iter().any(|stream| address_of(&stream.url) == address));
+    camera.schedule =
+        same.filter_map(|other| other.schedule.clone()).find(|schedule| !schedule.records_now());
     let StreamSample { video, rfc6381, mp4 } =
         match sample(CameraSessionOptions::of(&camera, &camera.streams[0])).await {
             Ok(sample) => sample,

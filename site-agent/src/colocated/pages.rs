@@ -40,6 +40,7 @@ impl HostedSite {
             *match status.as_ref().map(|status| status.state) {
                 Some(RecordingState::Recording) => &mut cameras.by_standby,
                 None | Some(RecordingState::Connecting) => &mut cameras.unknown,
+                Some(RecordingState::NotScheduled) => cameras.not_scheduled.get_or_insert(0),
                 Some(_) => &mut cameras.not_recorded,
             } += 1;
             cameras.total += 1;
@@ -47,7 +48,11 @@ impl HostedSite {
         }
         let state = match cameras {
             CameraCounts { total: 0, .. } => SiteState::NoCameras,
-            CameraCounts { total, by_standby, .. } if by_standby == total => SiteState::Recording,
+            CameraCounts { total, by_standby, not_scheduled, .. }
+                if by_standby + not_scheduled.unwrap_or(0) == total =>
+            {
+                SiteState::Recording
+            }
             _ => cameras.state(true),
         };
         let description =

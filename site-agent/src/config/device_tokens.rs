@@ -49,9 +49,7 @@ impl DeviceToken {
         Some(match &token.purpose {
             // This daemon has nothing but the site.
             Purpose::PostEvents => with(&[]).posting_events(Some(Scope::All)),
-            Purpose::Watch(sites) => {
-                with(&[Grant { role: Role::Viewer, scope: Scope::Sites(sites.clone()), export: false }])
-            }
+            Purpose::Watch(sites) => with(&[Grant::new(Role::Viewer, Scope::Sites(sites.clone()), false)]),
         })
     }
 }

@@ -93,8 +93,22 @@ pub(super) fn check(
         old.apply(config, &mut check);
         modules_check::add_modules(config, file.module.unwrap_or_default(), &mut check);
         windows_check::check_policies(config, &mut check);
+        set_zone_of_hours(config, &mut check);
     }
     check.finish(config)
+}
+
+/// The hub can set a zone that the file leaves open, and must not be able to move these hours.
+fn set_zone_of_hours(config: &mut SiteConfig, check: &mut Validator) {
+    let cameras = config.cameras.iter_mut().chain(config.hosts.iter_mut().flat_map(|host| &mut host.cameras));
+    let mut schedules = cameras.filter_map(|camera| camera.schedule.as_mut()).peekable();
+    if schedules.peek().is_some() && !config.fleet.stated.time_zone {
+        check.problem(
+            "site.time_zone",
+            "is missing, but a camera has hours; write, for example, time_zone = \"Europe/Berlin\"",
+        );
+    }
+    schedules.for_each(|schedule| schedule.zone = config.site.time_zone.clone());
 }
 
 fn site(section: SiteSection, check: &mut Validator) -> Option<SiteDetails> {

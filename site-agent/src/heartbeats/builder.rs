@@ -54,6 +54,7 @@ pub struct HeartbeatBuilder {
     /// It changes only with a restart.
     listener: SiteListener,
     updates: Option<watch::Receiver<proto::UpdateReadiness>>,
+    retention: Option<Arc<dyn Fn() -> proto::AppliedRetention + Send + Sync>>,
 }
 
 /// The parts of a heartbeat that depend on earlier messages of the hub.
@@ -80,8 +81,20 @@ impl HeartbeatBuilder {
     ) -> Self {
         let (cameras, shared, streams, hosted) = (Vec::new(), Vec::new(), Vec::new(), None);
         let (private, listener, updates) = (Vec::new(), config.listener(), None);
-        Self { origin, cameras, shared, streams, private, statuses, uplink, hosted, listener, updates }
-            .with_cameras(&config.cameras)
+        Self {
+            origin,
+            cameras,
+            shared,
+            streams,
+            private,
+            statuses,
+            uplink,
+            hosted,
+            listener,
+            updates,
+            retention: None,
+        }
+        .with_cameras(&config.cameras)
     }
 
     /// Replaces the cameras.
@@ -113,6 +126,13 @@ impl HeartbeatBuilder {
     #[must_use]
     pub(crate) fn with_updates(self, readiness: watch::Receiver<proto::UpdateReadiness>) -> Self {
         Self { updates: Some(readiness), ..self }
+    }
+
+    pub(crate) fn with_retention(
+        self,
+        applied: impl Fn() -> proto::AppliedRetention + Send + Sync + 'static,
+    ) -> Self {
+        Self { retention: Some(Arc::new(applied)), ..self }
     }
 
     /// The first message of a connection.
@@ -195,6 +215,7 @@ impl HeartbeatBuilder {
             time_zone: outlook.time_zone.unwrap_or_default(),
             http_listen: self.listener.address.to_string(),
             https: self.listener.https,
+            retention: self.retention.as_ref().map(|applied| applied()),
             complete_since_us: Some(outlook.complete_since.0),
             updates: self.updates.as_ref().map(|readiness| *readiness.borrow()).unwrap_or_default().into(),
         })

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use catalog::CAMERAS_MAX;
 use catalog::settings::{Decimal, FootageSettings, SiteSettings, SiteTier};
+use catalog::{CAMERAS_MAX, SiteHours};
 use serde::{Deserialize, Serialize};
 use wire::ReplicationMode;
 use wire::permit::DeletionPermit;
@@ -20,6 +20,12 @@ pub(super) struct Guard {
     pub(super) others: FootageGuard,
     pub(super) cameras: BTreeMap<String, FootageGuard>,
     pub(super) is_tier_locked: bool,
+    /// Those that have had their wait, or needed none.
+    #[serde(default, skip_serializing_if = "SiteHours::is_unstated")]
+    pub(super) hours: SiteHours,
+    /// Fewer hours, and since when they wait.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) waiting_hours: Option<(SiteHours, Duration)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -69,6 +75,12 @@ impl Guard {
         }
         self.cameras.retain(|id, camera| settings.cameras.contains_key(id) || *camera != self.others);
         self.is_tier_locked |= settings.tier == Some(SiteTier::None);
+        let wanted = SiteHours::of(settings);
+        let announced = self.waiting_hours.take().filter(|(earlier, _)| !earlier.records_more_than(&wanted));
+        match self.hours.records_more_than(&wanted) {
+            true => self.waiting_hours = Some((wanted, announced.map_or(now, |(_, since)| since))),
+            false => self.hours = wanted,
+        }
     }
 
     pub(super) fn unlock(&mut self) {
@@ -78,15 +90,22 @@ impl Guard {
         }
     }
 
-    /// The shorter limits that don't apply yet.
-    pub(super) fn waiting(&self) -> impl Iterator<Item = Shorter> {
+    /// Since when each of the shorter limits and the fewer hours wait.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = Duration> {
         let limits =
             self.cameras.values().chain([&self.others]).flat_map(|footage| [footage.days, footage.gb]);
-        limits.filter_map(|limit| limit.waiting)
+        limits
+            .filter_map(|limit| Some(limit.waiting?.since))
+            .chain(self.waiting_hours.iter().map(|(_, since)| *since))
     }
 
     /// Applies the limits that have waited for `delay`.
     pub(super) fn advance(&mut self, now: Duration, delay: Duration, _: DeletionPermit) {
+        if let Some((wanted, _)) =
+            self.waiting_hours.take_if(|(_, since)| now.saturating_sub(*since) >= delay)
+        {
+            self.hours = wanted;
+        }
         for limit in self.all_mut().flat_map(|footage| [&mut footage.days, &mut footage.gb]) {
             if let Some(shorter) = limit.waiting.take_if(|shorter| shorter.is_due(now, delay)) {
                 limit.applied = Some(shorter.wanted);

@@ -16,7 +16,7 @@ use super::exceptions::Exceptions;
 use super::guard::wanted;
 use super::retention::RunningTime;
 use super::saved::Saved;
-use super::{events, retention, streams};
+use super::{events, hours, retention, streams};
 use crate::config::{DailyWindow, RateAllowance, SiteConfig, TrafficClass, TrafficClassLimit};
 
 pub(super) struct Layered {
@@ -35,6 +35,7 @@ pub(super) fn layer(saved: &Saved, config: &mut SiteConfig, running: RunningTime
                        request and there is no standby";
         found.add("settings", Invalid, message.to_owned());
     }
+    hours::layer(&saved.guard, config, running, &mut found);
     time_zone(&settings, config, &mut found);
     uplink(&settings, config, &mut found);
     tier(saved, config, &mut found);

@@ -4,6 +4,7 @@
 mod events;
 mod exceptions;
 mod guard;
+mod hours;
 mod layer;
 mod retention;
 mod saved;
@@ -58,7 +59,7 @@ pub(crate) fn for_hub(mut report: SettingsReport) -> SettingsReport {
 }
 
 fn count_due(saved: &Saved, fleet: &FleetConfig, now: Duration) -> usize {
-    saved.guard.waiting().filter(|shorter| shorter.is_due(now, fleet.shorten_after)).count()
+    saved.guard.waiting().filter(|since| now.saturating_sub(*since) >= fleet.shorten_after).count()
 }
 
 impl HubSettings {

@@ -115,6 +115,7 @@ impl Saved {
             keep_within(&mut footage.keep_days_max, KEEP_DAYS_RANGE);
             keep_within(&mut footage.keep_gb_max, KEEP_GB_RANGE);
             keep_within(&mut footage.sub_rate_mbit, STREAM_MBIT_RANGE);
+            footage.hours.take_if(|hours| input::hours::Hours::read(hours).is_err());
             footage.quirks.take_if(|quirks| check_quirks(quirks).is_err());
             footage.streams.take_if(|streams| check_streams(streams).is_err());
             footage.motion_masks.take_if(|masks| check_motion_masks(masks).is_err());

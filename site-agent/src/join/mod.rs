@@ -14,6 +14,7 @@ use service::config::loader;
 use wire::discover::HubAddress;
 
 use crate::cameras::Handover;
+use crate::config::defaults::{FLEET_KEEP_DAYS_MIN, FLEET_KEEP_DAYS_MIN_RANGE};
 
 const CERTIFICATE: &str = "certificates/site.pem";
 const HTTPS_SECTION: &str = r#"
@@ -76,11 +77,18 @@ fn configured_site(config: &Path, file: &Value) -> Result<String> {
 
 fn new_config(joined: &JoinResponse, url: &HubUrl) -> String {
     let host = joined.hub_host.as_deref().unwrap_or(url.host()).to_owned();
+    // Scripts that append a [fleet] section go on working while the hub has the default.
+    let floor = joined
+        .site_keep_days_min
+        .filter(|days| *days != FLEET_KEEP_DAYS_MIN && FLEET_KEEP_DAYS_MIN_RANGE.contains(days));
+    let fleet =
+        |days| format!("\n[fleet]\n# The hub's limits delete no younger footage.\nkeep_days_min = {days}\n");
     let text = format!(
         include_str!("site.toml"),
         id = toml_string(&joined.name),
         hub = toml_string(&HubAddress::Fixed { host, port: joined.hub_port }.to_string()),
         restore = toml_string(if joined.restore { "all" } else { "standby" }),
+        fleet = floor.map(fleet).unwrap_or_default(),
         http = if joined.serves_https { HTTPS_SECTION } else { "" },
     );
     format!("{}\n", text.trim_end())

@@ -183,6 +183,7 @@ impl Partner<'_> {
             name: offered.name.clone(),
             audio: offered.audio && camera.audio,
             metadata: offered.metadata,
+            schedule: offered.schedule.clone(),
             ..camera.clone()
         };
         Some((camera, stream))

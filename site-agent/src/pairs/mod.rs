@@ -26,7 +26,7 @@ use std::time::Duration;
 use api::pairs::Pair;
 use archive::Archive;
 use archive::holds::PartnerHolds;
-use archive::retention::plan::DeletionRules;
+use archive::retention::plan::{DeletionRules, RetentionPolicy};
 use parking_lot::Mutex;
 use recorder::recording::camera::LoginLimiter;
 use recorder::recording::virtual_server::StreamStatuses;
@@ -235,12 +235,16 @@ impl Pairs {
 
     /// Adds how long copies are kept, and what the hub waits for.
     pub(crate) fn add_retention(&self, rules: &mut DeletionRules) {
-        rules.partner_copies = self.view().retention();
+        rules.partner_copies = self.copies_retention();
         for hosted in self.sources.hosted.now() {
             for (ledger, seqs) in hosted.link.awaited().iter() {
                 seqs.iter().for_each(|range| rules.owed.insert(ledger, range));
             }
         }
+    }
+
+    pub(crate) fn copies_retention(&self) -> BTreeMap<SiteId, RetentionPolicy> {
+        self.view().retention()
     }
 
     /// The sites of which this machine has a copy as their partner, also from a pair that has ended.

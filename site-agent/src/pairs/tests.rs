@@ -249,6 +249,7 @@ fn invalid_keys_are_named() {
 #[test]
 fn the_hub_withdraws_access_codes_without_the_site() {
     let person = proto::SiteAccess {
+        limited: Vec::new(),
         user: "vic".to_owned(),
         code_hash: vec![7; 32].into(),
         role: "viewer".to_owned(),

@@ -44,7 +44,7 @@ impl PairsView {
             PairFacts {
                 site: config.site.id.as_str(),
                 settings: &settings(&own.partner, &own.terms),
-                at_site: cameras.map(|camera| (camera.id, camera.recorded_now)).collect(),
+                at_site: cameras.map(|camera| (camera.id.clone(), Some(camera.is_well()))).collect(),
                 offer: self.own_offer.as_ref(),
                 report: None,
             }

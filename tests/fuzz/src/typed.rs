@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use wire::transport::{ProxyAnswer, ProxyRefusal};
 
-/// The first line is the start of a range, the last its end. The first is also read as a duration and as an amount.
+/// The first line is the start of a range, the last its end. The first is also read as hours, as a duration and as an amount.
 pub(crate) fn times(input: &[u8]) -> bool {
     let text = String::from_utf8_lossy(input);
     let (from, to) = text.split_once('\n').unwrap_or((&text, &text));
@@ -19,6 +19,7 @@ pub(crate) fn times(input: &[u8]) -> bool {
         | time::read(to, Role::Expiry, &now).is_ok()
         | time::read_absolute(from).is_ok()
         | time::read_time_of_day(from).is_ok()
+        | input::hours::Hours::read(from).inspect(|hours| assert!(hours.includes(hours))).is_ok()
         | duration::read(from).is_ok()
         | number::read_price(from).inspect(|price| assert!(price.is_finite() && *price >= 0.0)).is_ok()
 }

@@ -71,8 +71,10 @@ fn check(
     ensure!(status < 500, "{method} {path}: {status}");
     for caller in callers {
         let status = call(scene, method, &url, Some(&caller.token))?;
-        // A restore may have revived any API token, so only a node's own token closes its review.
-        let may = (is_open || caller.may(operation, site)) && (method, path) != ("post", "/review");
+        // A restore may have revived any API token, so only a node's own token closes its review. Nor has one a part in approvals.
+        let is_closed = method == "post"
+            && ["/review", "/approvals/{id}/approve", "/approvers/{user}/confirm"].contains(&path);
+        let may = (is_open || caller.may(operation, site)) && !is_closed;
         ensure!(may == (status != 403), "{method} {path} at {site} as {}: {status}", caller.name);
         ensure!(status < 500 && (is_open || status != 401), "{method} {path} as {}: {status}", caller.name);
     }

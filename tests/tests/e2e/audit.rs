@@ -51,7 +51,10 @@ fn footage_access_and_changes_are_audited() {
             &["audit", "--from", "-5m", "--action", "play", "--site", "shop-1"],
         )?;
         let record = &seen["records"][0];
-        ensure!(record["footage_from_us"] == began.0 && record["camera"] == "till-1", "{seen:#}");
+        ensure!(
+            record["footage_from_us"].is_null() && record["camera"] == "till-1",
+            "a playlist is no footage: {seen:#}"
+        );
         scene.rig.stop()
     });
 }

@@ -86,6 +86,7 @@ mod people;
 mod pictures;
 mod policies;
 mod posted_events;
+mod privacy;
 mod protection;
 mod pruning;
 mod public_certificate;

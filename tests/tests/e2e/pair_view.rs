@@ -11,7 +11,7 @@ use ops::client::Client;
 use serde_json::{Value, json};
 use testbed::rig::{Pair, PairPlan, eventually, programs, wait_until};
 
-const PASSWORD: &str = "correct horse battery staple";
+pub(super) const PASSWORD: &str = "correct horse battery staple";
 const OF_A: &str = "/sites/shop-a/cameras/till-1";
 const OF_B: &str = "/sites/shop-b/cameras/till-1";
 
@@ -24,8 +24,9 @@ fn the_partner_shows_a_dead_sites_cameras_to_its_people_only() {
         scene.secrets.push(PASSWORD.to_owned());
         scene.rig.start_paired(Pair::FIRST)?;
         let people = [("ann", "administrator", 0), ("bob", "operator", 1), ("bea", "administrator", 1)];
-        let [of_a, of_b, administrator] =
-            people.map(|(user, role, site)| access_code(scene, user, role, site));
+        let [of_a, of_b, administrator] = people.map(|(user, role, site)| {
+            access_code(scene, user, json!({ "role": role, "export": true }), site)
+        });
         let (of_b, administrator) = (sign_in(scene, "bob", &of_b?)?, sign_in(scene, "bea", &administrator?)?);
         let of_a = sign_in(scene, "ann", &of_a?)?;
         scene.rig.sites[0].cable.cut()?;
@@ -88,17 +89,22 @@ fn text(client: &Client, path: &str) -> anyhow::Result<String> {
     Ok(std::io::read_to_string(client.download(path)?.1)?)
 }
 
-fn refused(answer: anyhow::Result<Value>, why: &str) -> anyhow::Result<()> {
+pub(super) fn refused(answer: anyhow::Result<Value>, why: &str) -> anyhow::Result<()> {
     let error = answer.err().with_context(|| format!("expected `{why}`, but it was allowed"))?;
     ensure!(format!("{error:#}").contains(why), "expected `{why}`: {error:#}");
     Ok(())
 }
 
 /// Creates an account with a role at one site, and waits until that site has its code.
-fn access_code(scene: &mut Scene, user: &str, role: &str, site: usize) -> anyhow::Result<String> {
+pub(super) fn access_code(
+    scene: &mut Scene,
+    user: &str,
+    mut grant: Value,
+    site: usize,
+) -> anyhow::Result<String> {
     let (id, saved) =
         (scene.rig.sites[site].id.clone(), scene.rig.sites[site].archive.join("access-codes.json"));
-    let grant = json!({ "role": role, "scope": { "sites": [id] }, "export": true });
+    grant["scope"] = json!({ "sites": [id] });
     scene.rig.hub()?.post("/users", &json!({ "user": user, "password": PASSWORD, "grants": [grant] }))?;
     let at_hub = log_in(scene, &format!("http://{}", scene.rig.hub_http), user, PASSWORD)?;
     let created = at_hub.post(&format!("/sites/{id}/access-code"), &json!({}))?;
@@ -111,7 +117,7 @@ fn access_code(scene: &mut Scene, user: &str, role: &str, site: usize) -> anyhow
 }
 
 /// At the partner. Nothing shows that a code of the other site has arrived there, and five failures lock the account.
-fn sign_in(scene: &Scene, user: &str, code: &str) -> anyhow::Result<Client> {
+pub(super) fn sign_in(scene: &Scene, user: &str, code: &str) -> anyhow::Result<Client> {
     let attempt = || log_in(scene, &scene.rig.site_http(1), user, code);
     [1, 4, 16].into_iter().fold(attempt(), |earlier, pause_s| {
         earlier.or_else(|_| {
@@ -121,7 +127,7 @@ fn sign_in(scene: &Scene, user: &str, code: &str) -> anyhow::Result<Client> {
     })
 }
 
-fn log_in(scene: &Scene, at: &str, user: &str, secret: &str) -> anyhow::Result<Client> {
+pub(super) fn log_in(scene: &Scene, at: &str, user: &str, secret: &str) -> anyhow::Result<Client> {
     let home = tempfile::tempdir()?;
     let mut login = Command::new(programs::sibling_binary("holdfast")?)
         .args(["login", user, "--at", at])

@@ -50,6 +50,8 @@ fn rtsp_clients_need_a_token_are_audited_and_lose_their_stream_with_it() {
                 );
             }
             players[at].await_video(5)?;
+            let replaying = Player::start(server, &Watch::new(token, &replay))?;
+            replaying.await_video(5)?;
             check_audit_log(daemon, began.0).with_context(|| daemon.name.clone())?;
             let shown = daemon.get("/rtsp")?;
             ensure!(shown.to_string().contains(&format!("\"rtsp://{}\"", server.plain)), "{shown}");
@@ -129,7 +131,7 @@ fn refusal(daemon: &Daemon, program: &str, command: &str) -> anyhow::Result<Stri
 }
 
 /// The status line of the answer.
-fn describe(server: &RtspServer, token: Option<&str>, path: &str) -> anyhow::Result<String> {
+pub(super) fn describe(server: &RtspServer, token: Option<&str>, path: &str) -> anyhow::Result<String> {
     let login = |token| format!("Authorization: Basic {}\r\n", STANDARD.encode(format!("token:{token}")));
     let (login, address) = (token.map(login).unwrap_or_default(), server.plain);
     let mut connection = server.connect()?;
@@ -144,6 +146,7 @@ fn check_audit_log(daemon: &Daemon, replayed_from_us: i64) -> anyhow::Result<()>
     let log = daemon.get("/audit")?;
     let records = log["records"].as_array().context("no records")?.iter();
     let of_rtsp: Vec<_> = records
+        .filter(|record| record["reported_by"].is_null())
         .filter(|record| record["detail"].as_str().is_some_and(|text| text.starts_with("over RTSP")))
         .collect();
     for expected in [
@@ -151,12 +154,20 @@ fn check_audit_log(daemon: &Daemon, replayed_from_us: i64) -> anyhow::Result<()>
         json!({ "who": "root", "action": "signIn", "outcome": "refused" }),
         json!({ "who": "token wall", "action": "watchLive", "outcome": "refused", "site": "shop-2" }),
         json!({ "who": "token wall", "action": "watchLive", "outcome": "done", "camera": "till-1" }),
-        json!({ "who": "token wall", "action": "play", "outcome": "done", "footage_from_us": replayed_from_us }),
+        json!({ "who": "token wall", "action": "play", "outcome": "done", "open": true }),
     ] {
         let fields = expected.as_object().context("not an object")?;
         let found = of_rtsp.iter().filter(|record| fields.iter().all(|(key, value)| record[key] == *value));
         ensure!(found.count() == 1, "not once: {expected} in {log:#}");
     }
+    let replayed = of_rtsp
+        .iter()
+        .find(|record| record["action"] == "play")
+        .and_then(|record| record["footage_from_us"].as_i64());
+    ensure!(
+        replayed.is_some_and(|from| from.abs_diff(replayed_from_us) < 2_000_000),
+        "not from the keyframe before: {log:#}"
+    );
     ensure!(of_rtsp.iter().all(|record| record["from"].is_string()), "{log:#}");
     Ok(())
 }

@@ -12,6 +12,10 @@ pub struct AuditRecords {
     pub next: Option<String>,
     /// Records that were changed, or that follow a removed one.
     pub broken: Vec<RecordId>,
+    /// The search was for a camera or for footage. A daemon of release 0.4.0 ignores both.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub by_footage: bool,
 }
 
 /// A record's place.
@@ -45,6 +49,20 @@ pub struct AuditRecord {
     #[schema(value_type = Option<i64>)]
     pub footage_to_us: Option<UnixMicros>,
     pub detail: String,
+    /// The records of one live view or playback have the same number, and the latest has all that was delivered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<u32>,
+    /// The view went on. Unless a later record of it follows, up to ten more minutes may have been delivered.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub open: bool,
+    /// It happened at this site's own machine, and `at_us` is when the hub heard of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reported_by: Option<String>,
+    /// When it happened there, by that machine's clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub happened_us: Option<UnixMicros>,
 }
 
 #[derive(PartialEq, Eq, Serialize, Deserialize)]

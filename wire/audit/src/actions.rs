@@ -11,6 +11,7 @@ const OTHER_WAYS: [(&str, &[&str]); 4] = [
         "export",
         &[
             "createExport",
+            "createMaskedCopy",
             "downloadExport",
             "downloadFromCaseLink",
             "playFromCaseLink",
@@ -35,6 +36,6 @@ pub(crate) fn is_shown_still(record: &Record) -> bool {
 }
 
 /// The export page sends one for every change of its form.
-fn is_dry_run(record: &Record) -> bool {
+pub(crate) fn is_dry_run(record: &Record) -> bool {
     record.outcome == Outcome::Done && record.detail.starts_with("dry run: ")
 }

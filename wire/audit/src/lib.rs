@@ -10,10 +10,14 @@ mod actions;
 mod chain;
 mod files;
 mod log;
+mod outbox;
 mod query;
 mod record;
+mod view;
 
 pub use chain::{BrokenChain, ChainPosition};
 pub use log::{AuditLog, LogHead, LogName, ReplicationBatch};
+pub use outbox::{Outbox, OwnRecords};
 pub use query::{Cursor, Filter, MatchedRecord, Page};
-pub use record::{Outcome, Record};
+pub use record::{OPEN_VIEW_MAX, Outcome, Record, Reported};
+pub use view::View;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use blake3::Hash;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use wire::clock::TrustedTime;
 
 use crate::chain::ChainPosition;
@@ -44,10 +44,10 @@ pub struct LogHead {
 pub struct ReplicationBatch {
     pub log: LogName,
     /// The number of lines before these.
-    first: u64,
+    pub(crate) first: u64,
     /// The hash in front of the last line before these.
     after: String,
-    lines: String,
+    pub(crate) lines: String,
 }
 
 /// The audit log of a daemon. Clones share it.
@@ -58,8 +58,8 @@ struct Inner {
     dir: PathBuf,
     name: LogName,
     keep: Duration,
-    queue: mpsc::Sender<(Record, oneshot::Sender<()>)>,
-    end: Arc<Mutex<ChainPosition>>,
+    queue: mpsc::Sender<(Record, oneshot::Sender<bool>)>,
+    end: watch::Sender<ChainPosition>,
     copies: Mutex<BTreeMap<LogName, LogFiles>>,
 }
 
@@ -117,7 +117,7 @@ impl AuditLog {
             Some(files) => files,
             None => LogFiles::open(dir.join(name.as_str()))?,
         };
-        let end = Arc::new(Mutex::new(files.end()));
+        let end = watch::Sender::new(files.end());
         let (queue, waiting) = mpsc::channel(WAITING_MAX);
         let log =
             Self(Arc::new(Inner { dir, name, keep, queue, end: end.clone(), copies: Mutex::new(copies) }));
@@ -127,10 +127,26 @@ impl AuditLog {
 
     /// Appends a record. Returns once it is on disk, or can't be written: then the daemon's log says so.
     pub async fn append(&self, record: Record) {
+        self.try_append(record).await;
+    }
+
+    /// Likewise, and returns whether it is on disk.
+    pub async fn try_append(&self, record: Record) -> bool {
         let (written, wait) = oneshot::channel();
-        if self.0.queue.send((record, written)).await.is_ok() {
-            let _ = wait.await;
-        }
+        self.0.queue.send((record, written)).await.is_ok() && wait.await == Ok(true)
+    }
+
+    /// Doesn't wait. The record is lost if too many others do.
+    pub fn append_later(&self, record: Record) {
+        let _ = self.0.queue.try_send((record, oneshot::channel().0));
+    }
+
+    pub(crate) fn dir(&self) -> &Path {
+        &self.0.dir
+    }
+
+    pub(crate) async fn until_longer_than(&self, lines: u64) {
+        let _ = self.0.end.subscribe().wait_for(|end| end.lines > lines).await; // the sender is here
     }
 
     /// Finds records of all logs that are here. `before` is the end of the page before.
@@ -143,7 +159,7 @@ impl AuditLog {
 
     /// How far this daemon's own log goes.
     pub fn head(&self) -> LogHead {
-        LogHead { log: self.0.name.clone(), lines: self.0.end.lock().lines }
+        LogHead { log: self.0.name.clone(), lines: self.0.end.borrow().lines }
     }
 
     /// The part of another daemon's log that the local copy lacks.
@@ -208,8 +224,8 @@ impl AuditLog {
 /// Writes records until nobody can append any more. Those that came in meanwhile are written together.
 fn write(
     mut files: LogFiles,
-    mut waiting: mpsc::Receiver<(Record, oneshot::Sender<()>)>,
-    end: &Mutex<ChainPosition>,
+    mut waiting: mpsc::Receiver<(Record, oneshot::Sender<bool>)>,
+    end: &watch::Sender<ChainPosition>,
 ) {
     let mut batch = Vec::new();
     while let Some(first) = waiting.blocking_recv() {
@@ -222,9 +238,9 @@ fn write(
             let lost = records.len();
             tracing::error!(%error, lost, "can't write the audit log: check the daemon's disk");
         }
-        *end.lock() = files.end();
+        let is_stored = end.send_replace(files.end()) != files.end();
         for written in written {
-            let _ = written.send(()); // whoever waits may be gone
+            let _ = written.send(is_stored); // whoever waits may be gone
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Finds records in all logs of a daemon, newest first.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -9,7 +10,7 @@ use wire::UnixMicros;
 use crate::actions;
 use crate::chain::{BrokenChain, ChainPosition, split};
 use crate::files::{LogFile, paths};
-use crate::record::{Outcome, Record};
+use crate::record::{OPEN_VIEW_MAX, Outcome, Record};
 
 /// A search stops after this much text, and continues with the next page.
 const BYTES_MAX: usize = 64 << 20;
@@ -26,6 +27,11 @@ pub struct Filter {
     pub outcome: Option<Outcome>,
     /// Leaves out the still pictures that were shown, but not those that were refused.
     pub without_stills: bool,
+    pub camera: Option<String>,
+    /// Only records of delivered footage that overlaps with this range, and of each view only the latest.
+    pub footage: Option<(UnixMicros, UnixMicros)>,
+    /// Only records of these sites.
+    pub within: Option<BTreeSet<String>>,
 }
 
 /// Where a page ends: the last record that was looked at.
@@ -70,6 +76,27 @@ impl Filter {
             && self.action.as_deref().is_none_or(|action| actions::matches(action, record))
             && !(self.without_stills && actions::is_shown_still(record))
             && self.outcome.is_none_or(|outcome| record.outcome == outcome)
+            && self
+                .within
+                .as_ref()
+                .is_none_or(|sites| record.site.as_ref().is_some_and(|site| sites.contains(site)))
+            && self.matches_footage(record)
+    }
+
+    fn matches_footage(&self, record: &Record) -> bool {
+        let is_camera = |camera: &String| self.camera.as_ref().is_none_or(|wanted| wanted == camera);
+        let overlaps = |(start, end): (UnixMicros, UnixMicros)| {
+            let end = if record.open { end + OPEN_VIEW_MAX } else { end };
+            self.footage.is_none_or(|(from, to)| start < to && from <= end)
+        };
+        match record.footage_us.filter(|_| !actions::is_dry_run(record)) {
+            None => self.footage.is_none() && (self.camera.is_none() || self.camera == record.camera),
+            // Earlier releases don't name the cameras of a ZIP file.
+            Some(range) if record.parts.is_empty() => {
+                record.camera.as_ref().is_none_or(is_camera) && overlaps(range)
+            }
+            Some(_) => record.parts.iter().any(|(camera, range)| is_camera(camera) && overlaps(*range)),
+        }
     }
 }
 
@@ -126,7 +153,7 @@ fn search_log(
     page: &mut Page,
 ) -> io::Result<Option<Cursor>> {
     let (mut bytes, mut count) = (0, 0);
-    let mut newer_start = None;
+    let (mut newer_start, mut views) = (None, BTreeSet::new());
     for path in paths(dir)?.into_iter().rev() {
         let Some(file) = LogFile::read(&path)? else { continue };
         let continued_at = newer_start.replace(file.start);
@@ -143,6 +170,11 @@ fn search_log(
             page.broken.push((name.to_owned(), start.lines));
         }
         for (number, record) in records.into_iter().rev() {
+            let reporter = || record.reported.as_ref().map(|reported| reported.by.clone());
+            let is_outdated = filter
+                .footage
+                .and(record.view)
+                .is_some_and(|view| !views.insert((view, record.who.clone(), reporter())));
             let found = MatchedRecord { log: name.to_owned(), number, record };
             let at = Cursor::of(&found);
             if before.is_some_and(|before| at >= *before) {
@@ -151,7 +183,7 @@ fn search_log(
             if filter.from.is_some_and(|from| found.record.at_us < from) {
                 return Ok(None);
             }
-            if filter.matches(&found.record) {
+            if !is_outdated && filter.matches(&found.record) {
                 page.records.push(found);
                 count += 1;
             }

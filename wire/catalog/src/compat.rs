@@ -45,6 +45,12 @@ impl SiteSettings {
         })
     }
 
+    /// For release d11159c3, which records always.
+    #[must_use]
+    pub fn without_hours(&self) -> Self {
+        self.with_each_footage(|footage| FootageSettings { hours: None, ..footage.clone() })
+    }
+
     fn with_each_footage(&self, change: fn(&FootageSettings) -> FootageSettings) -> Self {
         let cameras = self.cameras.iter().map(|(id, camera)| (id.clone(), change(camera)));
         Self { footage: change(&self.footage), cameras: cameras.collect(), ..self.clone() }

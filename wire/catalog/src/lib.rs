@@ -7,6 +7,7 @@
 mod catalog;
 mod change;
 mod compat;
+mod hours;
 pub mod keep;
 mod mirror;
 pub mod settings;
@@ -19,4 +20,5 @@ pub use change::{
     CameraEdit, CameraLogin, CameraSettings, CameraTransport, CatalogChange, ChangeId, Rejection,
     SealedPassword,
 };
+pub use hours::SiteHours;
 pub use mirror::{CatalogMirror, MirrorCommand};

@@ -105,6 +105,10 @@ pub struct FootageSettings {
     /// Only for a single camera. Without effect for a camera of `site.toml`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub streams: Option<Vec<StreamSettings>>,
+    /// When it is recorded, by the site's time, such as `except Mon-Fri 08:00-18:00`. By default `always`. Without effect for a
+    /// camera of `site.toml`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hours: Option<String>,
 }
 
 /// With `url`, a further stream of a camera. Without it, what `main` or `sub` has of its own.
@@ -157,6 +161,7 @@ impl FootageSettings {
             onvif_events: self.onvif_events.or(wider.onvif_events),
             motion_sensitivity: self.motion_sensitivity.or(wider.motion_sensitivity),
             metadata: self.metadata.or(wider.metadata),
+            hours: self.hours.as_ref().or(wider.hours.as_ref()).cloned(),
             card: self.card.or(wider.card),
             sub_rate_mbit: self.sub_rate_mbit.or(wider.sub_rate_mbit),
             quirks: self.quirks.as_ref().or(wider.quirks.as_ref()).cloned(),

@@ -239,6 +239,7 @@ impl Mistakes {
         };
         for (key, checked) in [
             ("motion_masks", check_motion_masks(footage.motion_masks.as_deref().unwrap_or_default())),
+            ("hours", footage.hours.as_deref().map(input::hours::Hours::read).transpose().map(drop)),
             ("event_before_s", margin(footage.event_before_s)),
             ("event_after_s", margin(footage.event_after_s)),
             ("event_kinds", check_event_kinds(footage.event_kinds.as_deref().unwrap_or_default())),

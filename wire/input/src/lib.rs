@@ -8,6 +8,7 @@ pub mod address;
 pub mod address_range;
 pub mod duration;
 pub mod file;
+pub mod hours;
 pub mod number;
 pub mod pasted;
 pub mod pem;

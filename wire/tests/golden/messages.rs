@@ -386,6 +386,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         role: "viewer".to_owned(),
         export: true,
         created_us: 0,
+        limited: Vec::new(),
     };
     let accessible = proto::Standing { access: vec![vic], ..standing.clone() };
     let beside =

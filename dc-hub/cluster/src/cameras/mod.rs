@@ -8,7 +8,7 @@ mod stored_footage;
 
 use api::status::{CameraRecording, RecorderKind, SiteLink, SiteRecording};
 use decide::control::ControlState;
-use decide::recording::{CameraStatus, NotRecordedReason, RecordedBy};
+use decide::recording::{CameraStatus, NotRecordedReason, OutageCause, RecordedBy};
 use decide::{CameraId, HostId, NodeId, SiteId};
 
 pub use names::site_names;
@@ -74,7 +74,10 @@ fn detail(camera: &CameraId, why: &NotRecordedReason, site: Option<&SiteLink>) -
     let reported = main.map(|stream| stream.detail.as_str()).filter(|_| why.cause.is_reported());
     let reported = reported.filter(|detail| !detail.is_empty());
     let reported = reported.map(|detail| format!(" ({detail})")).unwrap_or_default();
-    format!("{}{reported}; {}", why.cause, why.standby)
+    match why.cause {
+        OutageCause::NotScheduled => format!("{}{reported}", why.cause),
+        _ => format!("{}{reported}; {}", why.cause, why.standby),
+    }
 }
 
 #[cfg(test)]

@@ -46,6 +46,7 @@ pub fn is_recorder_down<'a>(site: &SiteRecord, cameras: impl Iterator<Item = &'a
     for camera in cameras {
         match &camera.recorded_by {
             RecordedBy::Site => return false,
+            RecordedBy::Nobody(why) if camera.recorded_by.is_not_scheduled() && why.is_at_standby() => {}
             RecordedBy::Nobody(why) if why.cause.is_reported() => return false,
             RecordedBy::Nobody(why) => {
                 is_down |= matches!(why.cause, OutageCause::HostDown | OutageCause::Stopped)
@@ -89,15 +90,21 @@ fn site_status(
     let mut counts = CameraCounts { total: cameras.len(), ..CameraCounts::default() };
     for (_, camera) in &cameras {
         *match camera.recorded_by {
+            _ if camera.recorded_by.is_not_scheduled() => counts.not_scheduled.get_or_insert(0),
             RecordedBy::Site => &mut counts.by_site,
             RecordedBy::Standby(_) => &mut counts.by_standby,
             RecordedBy::Nobody(_) => &mut counts.not_recorded,
             RecordedBy::Unknown(_) => &mut counts.unknown,
         } += 1;
     }
-    let state = counts.state(is_connected);
+    let state = match counts.state(is_connected) {
+        SiteState::Recording | SiteState::RecordingOffline if facts.is_recorder_down => SiteState::OnStandby,
+        state => state,
+    };
     let decides = |camera: &CameraStatus| match state {
-        SiteState::FootageMissing => matches!(camera.recorded_by, RecordedBy::Nobody(_)),
+        SiteState::FootageMissing => {
+            matches!(camera.recorded_by, RecordedBy::Nobody(_)) && !camera.recorded_by.is_not_scheduled()
+        }
         SiteState::OnStandby => matches!(camera.recorded_by, RecordedBy::Standby(_)),
         SiteState::Dark | SiteState::Unknown => matches!(camera.recorded_by, RecordedBy::Unknown(_)),
         SiteState::RecordingOffline | SiteState::NoCameras | SiteState::Recording => true,
@@ -158,9 +165,13 @@ fn describe(
             "The site is recording; its footage arrives when it is connected again".to_owned()
         }
         (SiteState::NoCameras, _) => "No cameras yet".to_owned(),
+        (SiteState::Recording, _) if let Some(text) = counts.describe_hours() => text,
+        (SiteState::OnStandby, []) => {
+            "The recorder is down; the standby waits for the hours of recording".to_owned()
+        }
         (SiteState::Recording, [_]) => "Recording".to_owned(),
         (SiteState::Recording, _) => format!("Recording all {total} cameras"),
-        (SiteState::Unknown | SiteState::OnStandby, _) => {
+        (SiteState::Unknown, _) => {
             "Not known yet: the site has not connected since this hub started".to_owned()
         }
     }

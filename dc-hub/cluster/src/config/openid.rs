@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use access::{Grant, LabelName, Role, Scope};
+use access::{CameraPattern, Grant, LabelName, Role, RoleLimits, Scope};
 use serde::Deserialize;
 use service::config::check::Validator;
-use service::config::values::{Flag, Text};
+use service::config::values::{Flag, Integer, Text};
 use url::Url;
 use wire::SiteId;
 
@@ -68,6 +68,8 @@ struct GroupSection {
     sites: Option<Vec<Text>>,
     label: Option<Text>,
     export: Option<Flag>,
+    cameras: Option<Vec<Text>>,
+    last_minutes: Option<Integer>,
 }
 
 impl OpenIdSection {
@@ -111,7 +113,7 @@ impl GroupSection {
         let name = check.required(&key("name"), self.name, "name = \"security\"");
         let role = check.required(&key("role"), self.role, "role = \"viewer\"");
         let parse_role =
-            |text: &str| Role::from_name(text).ok_or("must be viewer, operator or administrator");
+            |text: &str| Role::from_name(text).ok_or("must be viewer, operator, administrator or auditor");
         let role = role.and_then(|text| check.parsed(&key("role"), &text, parse_role));
         let scope = match (self.sites, self.label) {
             (None, None) => Scope::All,
@@ -125,7 +127,18 @@ impl GroupSection {
                 return None;
             }
         };
-        Some((name?, Grant { role: role?, scope, export: check.flag(self.export, false) }))
+        let pattern = |camera: &Text| check.parsed(&key("cameras"), &camera.0, CameraPattern::new);
+        let cameras = self.cameras.map(|all| all.iter().filter_map(pattern).collect());
+        let minutes = self
+            .last_minutes
+            .map(|stated| check.integer(&key("last_minutes"), Some(stated), 0, 0..=u32::MAX.into()));
+        let limits =
+            RoleLimits { cameras, last_minutes: minutes.map(|minutes| minutes.try_into().unwrap_or(0)) };
+        let grant = Grant { role: role?, scope, export: check.flag(self.export, false), limits };
+        if let Err(why) = grant.check() {
+            check.problem(&key("role"), format!("can't be given: {why}"));
+        }
+        Some((name?, grant))
     }
 }
 

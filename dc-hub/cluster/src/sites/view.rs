@@ -1,6 +1,8 @@
 //! A site's state as the API shows it.
 
-use api::status::{DuplicateAgent, ReportedStream, SiteLink, SiteListener, SiteOutlook};
+use api::status::{
+    AppliedLimit, AppliedRetention, DuplicateAgent, ReportedStream, SiteLink, SiteListener, SiteOutlook,
+};
 use api::updates::UpdateReadiness;
 use sender::storage::DAY_S;
 use wire::{UnixMicros, proto};
@@ -8,6 +10,8 @@ use wire::{UnixMicros, proto};
 use super::SiteState;
 
 const TIME_ZONE_BYTES_MAX: usize = 64;
+const LIMITS_MAX: usize = 512;
+const CENTURY_S: u64 = 36_500 * 86_400;
 
 /// Drops values that no honest site sends: a browser fails on an unknown time zone.
 pub(super) fn outlook(reported: &proto::Outlook) -> SiteOutlook {
@@ -15,6 +19,7 @@ pub(super) fn outlook(reported: &proto::Outlook) -> SiteOutlook {
     SiteOutlook {
         storage_days: reported.storage_left_s.map(|seconds| seconds as f64 / DAY_S),
         first_loss_us: reported.first_loss_us.map(UnixMicros).filter(|at| at.is_plausible()),
+        retention: reported.retention.as_ref().map(retention),
         backlog_bytes: Some(reported.backlog_bytes),
         only_at_site_bytes: reported.only_at_site_bytes,
         also_at_hub_bytes: reported.also_at_hub_bytes,
@@ -73,5 +78,22 @@ impl From<SiteState> for SiteLink {
             backlog_grows_since_us: site.backlog.grows_since().filter(|_| site.connected),
             ..Self::default()
         }
+    }
+}
+
+fn retention(reported: &proto::AppliedRetention) -> AppliedRetention {
+    let name = |text: &String| wire::id::check_slug(text).is_ok().then(|| text.clone());
+    let limit = |one: &proto::AppliedLimit| {
+        Some(AppliedLimit {
+            site: name(&one.site)?,
+            camera: name(&one.camera),
+            keep_s: (1..=CENTURY_S).contains(&one.keep_s).then_some(one.keep_s),
+            in_file: one.in_file,
+        })
+    };
+    AppliedRetention {
+        floor_s: reported.floor_s.min(CENTURY_S),
+        delay_s: reported.delay_s.min(CENTURY_S),
+        limits: reported.limits.iter().take(LIMITS_MAX).filter_map(limit).collect(),
     }
 }

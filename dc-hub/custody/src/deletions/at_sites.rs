@@ -11,7 +11,7 @@ use decide::control::earlier_at_sites::EarlierAtSites;
 use decide::control::waits::Wait;
 use wire::UnixMicros;
 
-use crate::retention::at_sites::{Knowledge, blind_spot, delayed_settings, retention};
+use crate::retention::at_sites::{FEWER_HOURS, Knowledge, blind_spot, delayed_settings, retention};
 use crate::retention::preview::SiteChange;
 
 /// Sites that one sentence names.
@@ -66,6 +66,9 @@ pub(super) fn shortenings(
         };
         if earlier.keeps_more_at_partner(asked) {
             unknown.entry("the partners of these sites may have the only copy").or_default().push(site);
+        }
+        if earlier.records_more_than(asked) {
+            unknown.entry(FEWER_HOURS).or_default().push(site);
         }
         if change.shortens() {
             blind_spot(&change, known).into_iter().for_each(|why| unknown.entry(why).or_default().push(site));

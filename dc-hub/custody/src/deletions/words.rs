@@ -18,10 +18,22 @@ pub(super) fn change<'a>(state: &'a ControlState, wait: &'a Wait) -> (Option<&'a
             [site] => (Some(site), format!("shortened the retention of {site}")),
             ref sites => (None, format!("changed the retention of {}", human::count(sites.len(), "site"))),
         },
-        Spared::AtSites(earlier) => match Vec::from_iter(earlier.sites.keys())[..] {
-            [site] => (Some(site), format!("shortened the retention at the site {site}")),
-            ref sites => (None, format!("shortened the retention at {}", human::count(sites.len(), "site"))),
-        },
+        Spared::AtSites(earlier) => {
+            let changes = earlier
+                .sites
+                .iter()
+                .filter_map(|(site, was)| Some((was, &state.fleet().site(site)?.plan.resolved)));
+            let narrows = changes.clone().any(|(was, now)| was.records_more_than(now));
+            let deed = match (narrows, changes.clone().any(|(was, now)| was.keeps_longer_than(now))) {
+                (false, _) => "shortened the retention",
+                (true, false) => "narrowed the hours of recording",
+                (true, true) => "shortened the retention and the hours of recording",
+            };
+            match Vec::from_iter(earlier.sites.keys())[..] {
+                [site] => (Some(site), format!("{deed} at the site {site}")),
+                ref sites => (None, format!("{deed} at {}", human::count(sites.len(), "site"))),
+            }
+        }
         Spared::Hold { site, id } => {
             let hold = state.site(site).and_then(|site| site.spared_holds.get(id));
             let reason = hold.map(|hold| format!(" (\"{}\")", hold.order.reason)).unwrap_or_default();

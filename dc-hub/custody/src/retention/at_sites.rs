@@ -17,6 +17,8 @@ use super::preview::SiteChange;
 /// More than a site that keeps up has on its way to the hub.
 const IN_TRANSIT_BYTES_MAX: u64 = 256 << 20;
 
+pub const FEWER_HOURS: &str = "these sites will no longer record at some times";
+
 /// What the hub knows about the sites' footage.
 pub struct Knowledge<'a> {
     pub state: &'a ControlState,

@@ -3,6 +3,7 @@
 
 pub mod at_sites;
 pub mod http;
+pub mod kept_longer;
 pub mod preview;
 pub mod rules;
 
@@ -10,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use api::status::{DifferingRetention, human};
+use api::status::{DifferingRetention, KeptLonger, SiteLink, human};
 use archive::ArchiveReader;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::retention::{OwedLedgers, PRUNING_MARGIN, PruningRules};
@@ -18,9 +19,9 @@ use cluster::NodeContext;
 use cluster::config::RunningConfig;
 use cluster::sharing::{self, ShareError};
 use control_log::ControlLog;
-use decide::CameraId;
 use decide::control::storage::{NodeRetention, StorageCommand};
 use decide::control::{ControlCommand, ControlState, LogFormat};
+use decide::{CameraId, SiteId};
 
 use crate::storage::{Keeping, Storage};
 
@@ -63,6 +64,18 @@ impl HubRetention {
     pub fn is_told(&self, state: &ControlState) -> bool {
         let own = (self.config.now().control.node, self.own());
         state.retention_of_nodes().any(|told| told == own)
+    }
+
+    pub fn kept_longer(&self, state: &ControlState, links: &BTreeMap<SiteId, SiteLink>) -> Vec<KeptLonger> {
+        let lock =
+            self.config.now().store.as_ref().and_then(|store| store.lock).filter(|lock| lock.past_retention);
+        let known = at_sites::Knowledge {
+            state,
+            links,
+            configured: self.configured(state),
+            now: wire::clock::wall(),
+        };
+        kept_longer::kept_longer(&known, lock.map(|lock| lock.length))
     }
 
     fn own(&self) -> NodeRetention {

@@ -52,7 +52,6 @@ impl ControlCommand {
 
 fn of_fleet_command(command: &FleetCommand) -> LogFormat {
     let part = match command {
-        FleetCommand::Change(part) if part.history_bytes_max.is_some() => return LogFormat::SHORT_HISTORY,
         FleetCommand::Change(part) => part,
         FleetCommand::Release { cameras, .. } => return of_camera_changes(cameras),
         FleetCommand::Report { .. } => return LogFormat::FLEET,
@@ -62,7 +61,8 @@ fn of_fleet_command(command: &FleetCommand) -> LogFormat {
     let cameras = part.sites.iter().map(|site| of_camera_changes(&site.cameras));
     let networks =
         part.sites.iter().flat_map(|site| &site.camera_networks).map(|_| LogFormat::FLEET_NETWORKS);
-    settings.map(of_settings).chain(cameras).chain(networks).max().unwrap_or(LogFormat::FLEET)
+    let history = part.history_bytes_max.map(|_| LogFormat::SHORT_HISTORY);
+    settings.map(of_settings).chain(cameras).chain(networks).chain(history).max().unwrap_or(LogFormat::FLEET)
 }
 
 fn of_camera_changes(changes: &CameraChanges) -> LogFormat {
@@ -70,7 +70,9 @@ fn of_camera_changes(changes: &CameraChanges) -> LogFormat {
 }
 
 fn of_settings(settings: &Settings) -> LogFormat {
-    if !settings.site.tuning_keys().is_empty() {
+    if !catalog::SiteHours::of(&settings.site).is_unstated() {
+        LogFormat::HOURS
+    } else if !settings.site.tuning_keys().is_empty() {
         LogFormat::CAMERA_TUNING
     } else if settings.partner.is_some() {
         LogFormat::PAIRS
@@ -102,6 +104,8 @@ fn of_cameras<'a>(cameras: impl Iterator<Item = &'a CameraSettings>) -> LogForma
 
 fn of_account_command(command: &AccountCommand) -> LogFormat {
     match command {
+        _ if command.grants().iter().any(access::Grant::is_limited) => LogFormat::LIMITED_ROLES,
+        AccountCommand::ChangeOwnPassword { .. } | AccountCommand::Approvals(_) => LogFormat::LIMITED_ROLES,
         AccountCommand::CreateToken { token, .. } if token.posts_events.is_some() => LogFormat::EVENTS,
         AccountCommand::OfferAdminLink(link) if link.by.is_some() => LogFormat::ORIGINS,
         AccountCommand::RecordOrigins => LogFormat::ORIGINS,

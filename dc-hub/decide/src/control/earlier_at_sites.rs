@@ -1,8 +1,9 @@
-//! The retention of sites and their partners as it was before a revision of the fleet that waits.
+//! The retention of sites and their partners, and the hours of recording, as they were before a revision of the fleet that waits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use catalog::SiteHours;
 use catalog::keep::{Keep, SiteKeep};
 use catalog::settings::{Decimal, PartnerSettings};
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,8 @@ pub struct EarlierAtSites {
 pub struct EarlierAtSite {
     pub keep: SiteKeep,
     pub partner: Option<PartnerKeep>,
+    #[serde(default, skip_serializing_if = "SiteHours::is_unstated")]
+    pub hours: SiteHours,
 }
 
 /// A site's partner, and the limits for the copy there.
@@ -47,11 +50,23 @@ impl EarlierAtSites {
 
 impl EarlierAtSite {
     pub fn of(settings: &Settings) -> Self {
-        Self { keep: SiteKeep::of(&settings.site), partner: settings.partner.as_ref().map(PartnerKeep::of) }
+        Self {
+            keep: SiteKeep::of(&settings.site),
+            hours: SiteHours::of(&settings.site),
+            partner: settings.partner.as_ref().map(PartnerKeep::of),
+        }
     }
 
     pub fn keeps_more_than(&self, present: &Settings) -> bool {
+        self.keeps_longer_than(present) || self.records_more_than(present)
+    }
+
+    pub fn keeps_longer_than(&self, present: &Settings) -> bool {
         self.keep.keeps_more_than(&SiteKeep::of(&present.site)) || self.keeps_more_at_partner(present)
+    }
+
+    pub fn records_more_than(&self, present: &Settings) -> bool {
+        self.hours.records_more_than(&SiteHours::of(&present.site))
     }
 
     pub fn keeps_more_at_partner(&self, present: &Settings) -> bool {
@@ -61,6 +76,7 @@ impl EarlierAtSite {
     /// Lengthens `present` until it keeps all that this does.
     pub(super) fn restore(&self, present: &mut Settings) {
         SiteKeep::of(&present.site).widened_by(&self.keep).set_in(&mut present.site);
+        self.hours.put_back(&SiteHours::of(&present.site), &mut present.site);
         present.partner = present.partner.as_ref().map(|partner| self.restored_partner(partner));
     }
 

@@ -71,6 +71,10 @@ impl LogFormat {
     pub const REVIEWS: Self = Self(10);
     /// The log knows which footage is lost with a site's disk or with a node.
     pub const LOSSES: Self = Self(10);
+    /// Roles have limits, there are auditors, and recordings may need an approval.
+    pub const LIMITED_ROLES: Self = Self(10);
+    /// Cameras have hours of recording.
+    pub const HOURS: Self = Self(10);
     pub const NEWEST: Self = Self::SITE_WAITS;
 
     pub fn is_first(&self) -> bool {

@@ -51,6 +51,13 @@ pub enum RecordedBy {
     Unknown(NotRecordedReason),
 }
 
+impl RecordedBy {
+    /// Outside the camera's hours of recording.
+    pub fn is_not_scheduled(&self) -> bool {
+        matches!(self, Self::Nobody(why) if why.cause == OutageCause::NotScheduled)
+    }
+}
+
 /// Why a camera is not recorded, or not known to be.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NotRecordedReason {
@@ -58,6 +65,13 @@ pub struct NotRecordedReason {
     pub cause: OutageCause,
     /// Why no standby records it.
     pub standby: NoStandbyReason,
+}
+
+impl NotRecordedReason {
+    /// A standby has taken over and could record the camera.
+    pub fn is_at_standby(&self) -> bool {
+        matches!(self.standby, NoStandbyReason::NotRecording(_))
+    }
 }
 
 /// Why the site's own recorder doesn't record a camera, or isn't known to.

@@ -209,6 +209,10 @@ impl Recorder {
             .map_or(Some(OutageCause::NotScheduled), |camera| camera.not_recording_cause(self.at))
     }
 
+    pub(super) fn is_idle(&self, camera: &CameraId) -> bool {
+        self.cameras.get(camera).is_some_and(|camera| camera.state == CameraState::Idle)
+    }
+
     /// Whether new footage of this camera was stored recently. The time is counted from `since` at the earliest.
     pub(super) fn has_recent_footage(&self, camera: &CameraId, now: BootInstant, since: BootInstant) -> bool {
         let known = self.cameras.get(camera);

@@ -182,6 +182,18 @@ impl SiteRecorders {
             return RecordedBy::Standby(host.clone());
         }
         let standby = self.why_no_standby(look, camera);
+        // With authority, and without another recorder to give way to, a standby pauses only for the camera's hours.
+        let is_paused = |host| {
+            self.by_host
+                .get(host)
+                .is_some_and(|one| one.is_heard(look.now, look.since) && one.is_idle(camera))
+        };
+        let trouble = match (home, &standby) {
+            (HomeRecorder::Down(_), NoStandbyReason::NotRecording(host)) if is_paused(host) => {
+                Some(OutageCause::NotScheduled)
+            }
+            _ => trouble,
+        };
         match trouble {
             Some(cause) => RecordedBy::Nobody(NotRecordedReason { cause, standby }),
             None => RecordedBy::Unknown(NotRecordedReason { cause: OutageCause::NoContact, standby }),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::fleet::{FleetChange, FleetPlan};
 use api::pairs::Pair;
@@ -144,10 +145,10 @@ impl FleetApi {
 
     async fn name_deletions(&self, state: &ControlState, planned: &mut Planned) -> Result<(), ApiError> {
         let (links, configured) = (self.links(), self.retention.configured(state));
-        let found = deletion::shortenings(
-            planned,
-            &Knowledge { state, links: &links, configured, now: wire::clock::wall() },
-        );
+        let known = Knowledge { state, links: &links, configured, now: wire::clock::wall() };
+        let new_floor = Duration::from_secs_f64(self.hub.config.now().vault.site_keep_days_min * 86_400.0);
+        let (found, notes) =
+            (deletion::shortenings(planned, &known), super::at_sites::notes(planned, &known, new_floor));
         let plan = &mut planned.plan;
         for changes in found.at_hub.chunks(RETENTION_CHANGES_MAX) {
             let at_hub = self.retention.deleted_at_hub(state, changes).await?;
@@ -171,7 +172,7 @@ impl FleetApi {
         plan.unknown.extend(at_sites.unknown.into_iter().chain(found.unknown.lines()));
         plan.unknown.sort_unstable();
         plan.unknown.dedup();
-        plan.notes.extend(found.notes.lines());
+        plan.notes.extend(notes.lines());
         Ok(())
     }
 }

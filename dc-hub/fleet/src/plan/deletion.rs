@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use catalog::SiteHours;
 use catalog::keep::SiteKeep;
 use catalog::settings::SiteSettings;
-use custody::retention::at_sites::{Knowledge, blind_spot, retention};
+use custody::retention::at_sites::{FEWER_HOURS, Knowledge, blind_spot, retention};
 use custody::retention::preview::{SiteChange, holds_after_the_wait};
 use decide::control::retention::{RetentionChange, RetentionScope};
 
@@ -21,7 +22,6 @@ pub(super) struct Shortenings {
     /// With the ages as they are today of the footage that is due after the delay.
     pub(super) at_sites: Vec<SiteChange>,
     pub(super) unknown: Notes,
-    pub(super) notes: Notes,
 }
 
 pub(super) fn shortenings(planned: &Planned, known: &Knowledge) -> Shortenings {
@@ -32,6 +32,9 @@ pub(super) fn shortenings(planned: &Planned, known: &Knowledge) -> Shortenings {
         found.at_hub.extend(change.rule.map(|rule| RetentionChange { scope, rule }));
         let before = state.fleet().site_settings(site).map_or(&none, |(_, settings)| settings);
         let after = change.plan.as_ref().map_or(&none, |plan| &plan.resolved.site);
+        if SiteHours::of(before).records_more_than(&SiteHours::of(after)) {
+            found.unknown.add(FEWER_HOURS, site);
+        }
         let (before, after) = (&SiteKeep::of(before), &SiteKeep::of(after));
         let mut change = SiteChange {
             site: site.clone(),
@@ -42,8 +45,6 @@ pub(super) fn shortenings(planned: &Planned, known: &Knowledge) -> Shortenings {
         if !change.shortens() {
             continue;
         }
-        let kind = "these sites apply their shorter retention after a day, and not below the floor in their site.toml";
-        found.notes.add(kind, site);
         change.before = retention(site, before, SITE_DELAY);
         change.after = retention(site, after, SITE_DELAY);
         if let Some(why) = blind_spot(&change, known) {

@@ -1,5 +1,6 @@
 //! What a planner has to say besides the changes.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
@@ -9,7 +10,7 @@ const ERRORS_MAX: usize = 1_000;
 
 /// One note of each kind, however many sites it is about.
 #[derive(Debug, Default)]
-pub(super) struct Notes(BTreeMap<&'static str, Names>);
+pub(super) struct Notes(BTreeMap<Cow<'static, str>, Names>);
 
 #[derive(Debug, Default)]
 struct Names {
@@ -34,8 +35,8 @@ impl Names {
 }
 
 impl Notes {
-    pub(super) fn add(&mut self, kind: &'static str, name: impl Display) {
-        self.0.entry(kind).or_default().add(name, NAMES_MAX);
+    pub(super) fn add(&mut self, kind: impl Into<Cow<'static, str>>, name: impl Display) {
+        self.0.entry(kind.into()).or_default().add(name, NAMES_MAX);
     }
 
     pub(super) fn lines(&self) -> Vec<String> {

@@ -1,8 +1,9 @@
 //! Changes many sites at once, from one description. See `docs/design/fleet.md`.
 //!
 //! A planner reads the control log's state and fills a `Draft`: the plan for people, and the entries that carry it out. Only
-//! [`http`], `changes` and `release` do input or output.
+//! [`http`], `changes`, `newcomers` and `release` do input or output.
 
+mod at_sites;
 mod cameras;
 pub mod changes;
 pub mod deletion;
@@ -12,6 +13,7 @@ mod draft;
 mod findings;
 pub mod http;
 mod names;
+pub mod newcomers;
 mod partners;
 mod passwords;
 mod present;

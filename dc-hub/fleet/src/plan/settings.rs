@@ -162,6 +162,7 @@ fn footage_keys(footage: &FootageSettings) -> Keys {
         ("events_posted", footage.events_posted.map(|is_posted| is_posted.to_string())),
         ("motion_sensitivity", footage.motion_sensitivity.map(word)),
         ("metadata", footage.metadata.map(|is_on| is_on.to_string())),
+        ("hours", footage.hours.as_deref().map(excerpt)),
         ("card", footage.card.map(|is_on| is_on.to_string())),
         ("sub_rate_mbit", footage.sub_rate_mbit.map(|rate| rate.to_string())),
         ("quirks", footage.quirks.as_deref().map(|quirks| list(quirks, |quirk| excerpt(quirk)))),

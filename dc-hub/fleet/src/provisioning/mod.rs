@@ -10,6 +10,7 @@ mod links;
 mod locks;
 mod mirrors;
 mod settings;
+mod site_records;
 mod unapplied;
 
 use std::sync::{Arc, OnceLock};
@@ -32,11 +33,22 @@ pub struct ProvisioningService {
     links: Arc<Links>,
     mirrors: OnceLock<CatalogMirrors>,
     settings: OnceLock<SettingsDelivery>,
+    records: OnceLock<site_records::SiteRecords>,
 }
 
 impl ProvisioningService {
     /// Must be called before sites connect. Returns what serves the API.
-    pub fn start(&self, log: &ControlLog, workers: &Workers) -> Arc<dyn provision::Provisioner> {
+    pub fn start(
+        &self,
+        log: &ControlLog,
+        audit: audit::AuditLog,
+        workers: &Workers,
+    ) -> Arc<dyn provision::Provisioner> {
+        self.records.get_or_init(|| site_records::SiteRecords {
+            audit,
+            log: log.clone(),
+            quotas: Default::default(),
+        });
         let mirrors = self.mirrors.get_or_init(|| CatalogMirrors::follow(log, workers)).clone();
         self.settings.get_or_init(|| SettingsDelivery::follow(mirrors.clone(), workers));
         Arc::new(api::HubProvisioner { links: self.links.clone(), mirrors })
@@ -59,11 +71,17 @@ impl ProvisioningService {
         }
     }
 
-    /// Delivers changes over a session's connection. Never returns: replication goes on whatever fails here.
+    /// Delivers changes and collects audit records over a session's connection. Never returns: replication goes on whatever fails here.
     pub async fn serve_session(self: Arc<Self>, site: SiteId, connection: Connection) -> anyhow::Result<()> {
         let _link = self.link(&site, &connection);
-        if let Some((mirrors, settings)) = self.mirrors.get().zip(self.settings.get()) {
-            tokio::join!(delivery::run(mirrors, &site, &connection), settings.run(&site, &connection));
+        if let (Some(mirrors), Some(settings), Some(records)) =
+            (self.mirrors.get(), self.settings.get(), self.records.get())
+        {
+            tokio::join!(
+                delivery::run(mirrors, &site, &connection),
+                settings.run(&site, &connection),
+                records.collect(&site, &connection)
+            );
         }
         std::future::pending().await
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
+use catalog::SiteHours;
 use catalog::keep::SiteKeep;
 use catalog::settings::{ExceptionReason, SettingException, SettingsReport, SiteSettings};
 use catalog::settings_check::EXCEPTIONS_MAX;
@@ -156,6 +157,12 @@ async fn offer_until_understood<F: Future<Output = anyhow::Result<Response>>>(
         if let Response::Settings(report) = response {
             let report = left_out.iter().fold(report, |report, (key, why)| with_exception(report, key, why));
             return Ok(Response::Settings(report));
+        } else if response.is_not_understood() && !SiteHours::of(&offer.settings).is_unstated() {
+            left_out.push((
+                "hours",
+                "its agent knows no hours of recording, and records always: update it".to_owned(),
+            ));
+            offer.settings = offer.settings.without_hours();
         } else if response.is_not_understood() && !tuning.is_empty() {
             left_out
                 .push((TUNING_KEYS, format!("its agent is too old for {}: update it", tuning.join(", "))));

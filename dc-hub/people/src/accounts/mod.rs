@@ -3,13 +3,15 @@
 //! Accounts are in the control log (`ControlState::accounts`), so every node knows them. Checking a session or a
 //! token needs no other node; changes need a majority, and so does using up the code of a second factor.
 
+mod approvals;
 mod bindings;
 mod claims;
 pub mod http;
 pub mod openid;
 mod provider;
 mod removal;
-pub mod second_factor;
+pub mod requirements;
+mod second_factor;
 pub mod sessions;
 mod site_sign_in;
 
@@ -58,6 +60,7 @@ pub struct AccountService {
 pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     http::routes()
         .merge(sessions::routes())
+        .merge(approvals::routes())
         .merge(bindings::routes())
         .merge(removal::routes())
         .merge(second_factor::routes())

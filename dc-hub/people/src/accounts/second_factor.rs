@@ -14,14 +14,9 @@ use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use cluster::NodeContext;
-use cluster::config::RunningConfig;
-use decide::NodeId;
-use decide::control::ControlState;
 use qrcode::QrCode;
 use qrcode::render::svg;
 use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, RemoteClient, needs};
-use service::workers::Worker;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::UnixMicros;
@@ -87,46 +82,6 @@ impl AccountService {
         is_required
             && session.proof() != Proof::Provider
             && accounts.users().get(&session.user).is_some_and(User::lacks_second_factor)
-    }
-}
-
-/// The log must have what this node requires, and nothing that removed nodes have required.
-fn correction(state: &ControlState, me: NodeId, is_required: bool) -> Option<AccountCommand> {
-    let is_member = |node: u64| state.nodes().get(&NodeId(node)).is_some_and(|known| !known.removed);
-    let told = state.accounts().second_factor_required_by();
-    if is_member(me.0) && told.contains(&me.0) != is_required {
-        return Some(AccountCommand::RequireSecondFactor { node: me.0, is_required });
-    }
-    let node = told.iter().copied().find(|node| !is_member(*node))?;
-    Some(AccountCommand::RequireSecondFactor { node, is_required: false })
-}
-
-/// Applies `accounts.require_second_factor` at once, and again after each reload.
-pub fn follow_requirement(node: &NodeContext, service: &Arc<AccountService>) {
-    let NodeContext { config, workers, .. } = node;
-    service.requires_second_factor.store(config.now().requires_second_factor, Ordering::Relaxed);
-    workers.keep_running("second factor", (service.clone(), config.clone()), |(service, config), worker| {
-        Box::pin(keep_telling(service, config, worker))
-    });
-}
-
-async fn keep_telling(service: &AccountService, config: &RunningConfig, worker: &Worker) {
-    let mut reloads = config.changes();
-    loop {
-        let (me, is_required) = (config.now().control.node, config.now().requires_second_factor);
-        service.requires_second_factor.store(is_required, Ordering::Relaxed);
-        let tell = async {
-            let is_due = |state: &ControlState| correction(state, me, is_required).is_some();
-            worker.rest_until(service.log.wait_for(is_due)).await;
-            let Some(command) = correction(&service.log.state(), me, is_required) else { return };
-            if let Err(error) = service.change(command).await {
-                worker.postpone(error);
-            }
-        };
-        tokio::select! {
-            () = tell => {}
-            _ = reloads.changed() => {} // never closed, since `config` is its sender
-        }
     }
 }
 

@@ -11,6 +11,7 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use cluster::sites::SiteRegistry;
+use decide::control::LogFormat;
 use serve::{
     ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, RemoteClient, bearer_token, needs,
     session_cookie,
@@ -138,7 +139,11 @@ async fn change_own_password(
     let user = own_session(&service, &headers)?.user;
     service.check_password(&user, body.old, client.address()).await?;
     let password = service.hash(&user, body.new).await?;
-    service.change(AccountCommand::SetPassword { user: user.clone(), password }).await?;
+    let command = match service.log.state().format() >= LogFormat::LIMITED_ROLES {
+        true => AccountCommand::ChangeOwnPassword { user: user.clone(), password },
+        false => AccountCommand::SetPassword { user: user.clone(), password },
+    };
+    service.change(command).await?;
     Ok(Json(Changed { user }))
 }
 

@@ -68,7 +68,7 @@ fn destination(method: &Method, route: &str) -> Option<Destination> {
         Some("certificate" | "device") => Destination::KeeperIfUp,
         Some(_) => Destination::Server,
         None => match of_site {
-            "exports" | "event-marks" => Destination::Server,
+            "exports" | "masked-copies" | "event-marks" => Destination::Server,
             "holds" if method == Method::POST => Destination::Server,
             "reconcile" | "scrub" | "camera-search" | "camera-trial" => Destination::Keeper,
             "cameras" | "cameras/{camera}" | "camera-settings" | "camera-revisions" | "camera-rollback" => {

@@ -204,6 +204,7 @@ impl JoinService {
             shorten_after_s: if nodes.is_empty() { 0 } else { state.shorten_after().max(own_wait).as_secs() },
             name,
             certificates: issuer.issue((&holder, key), issued, &https_names, wire::clock::wall())?,
+            site_keep_days_min: Some(self.config.now().vault.site_keep_days_min),
             hub_port: 0,
             hub_host: None,
             serves_https: !https_names.is_empty(),

@@ -29,7 +29,7 @@ pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<Stri
     save(&offline, [(ROOT_FILES, &root), (ISSUER_FILES, &issuer)])
         .with_context(|| format!("can't create {} (--authority names another folder)", offline.display()))?;
     let own = HubNodeInfo { id: 1, name: HUB_NAME.to_owned(), address: address.to_string(), witness: false };
-    let daemon = installer.finish(&new_config(HUB_NAME, &[own], NEW_SHORTEN_AFTER_S)?)?;
+    let daemon = installer.finish(&new_config(HUB_NAME, &[own], NEW_SHORTEN_AFTER_S, None)?)?;
     Ok(format!(
         "Created a hub at {address}. {daemon}\n\
          Move {} to a safe place off this machine: it has the root key of your certificates.\n\
@@ -44,7 +44,12 @@ pub fn join(config: &Path, line: &client::JoinLine) -> Result<String> {
     let mut installer = installer(config)?;
     let (credentials, joined) = client::join((&url, None), &token, MachineKind::Node, None, None)?;
     installer.add_identity(&credentials, &joined.certificates)?;
-    let daemon = installer.finish(&new_config(&joined.name, &joined.nodes, joined.shorten_after_s)?)?;
+    let daemon = installer.finish(&new_config(
+        &joined.name,
+        &joined.nodes,
+        joined.shorten_after_s,
+        joined.site_keep_days_min,
+    )?)?;
     let next = match joined.nodes.len() {
         2 => "It waits for a third node, because a hub of two nodes loses quorum if either fails.",
         _ => "It becomes a voter as soon as the other nodes reach it.",
@@ -71,7 +76,12 @@ fn save(dir: &Path, authorities: [([&str; 2], &CertificateAuthority); 2]) -> std
     Ok(())
 }
 
-fn new_config(name: &str, nodes: &[HubNodeInfo], shorten_after_s: u64) -> Result<String> {
+fn new_config(
+    name: &str,
+    nodes: &[HubNodeInfo],
+    shorten_after_s: u64,
+    site_floor: Option<f64>,
+) -> Result<String> {
     let own = nodes.iter().find(|node| node.name == name).context("the hub didn't list this node")?;
     let role = |node: &HubNodeInfo| toml_string(if node.witness { "witness" } else { "full" });
     let port = own.address.parse::<NodeAddress>()?.port;
@@ -83,6 +93,10 @@ fn new_config(name: &str, nodes: &[HubNodeInfo], shorten_after_s: u64) -> Result
             0 => format!("#shorten_after_s = {NEW_SHORTEN_AFTER_S}"),
             seconds => format!("shorten_after_s = {seconds}"),
         },
+        site_floor = site_floor.map_or_else(
+            || "#site_keep_days_min = 7".to_owned(),
+            |days| format!("site_keep_days_min = {days}")
+        ),
         id = own.id,
         role = role(own)
     );

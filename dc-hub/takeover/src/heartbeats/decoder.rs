@@ -172,7 +172,9 @@ impl HeartbeatDecoder {
 }
 
 fn camera(id: &CameraId, main: &proto::StreamBeat) -> CameraReport {
-    use proto::RecordingState::{Connecting, DiskFailed, DiskFull, Down, Recording, Refused, Unspecified};
+    use proto::RecordingState::{
+        Connecting, DiskFailed, DiskFull, Down, NotScheduled, Recording, Refused, Unspecified,
+    };
     CameraReport {
         camera: id.clone(),
         state: match main.state() {
@@ -182,7 +184,7 @@ fn camera(id: &CameraId, main: &proto::StreamBeat) -> CameraReport {
             Refused => CameraState::Refused,
             DiskFull => CameraState::DiskFull,
             DiskFailed => CameraState::DiskFailed,
-            Unspecified => CameraState::Idle,
+            Unspecified | NotScheduled => CameraState::Idle,
         },
         durable: (main.fragment > 0)
             .then_some(FragmentPosition { segment: SegmentNumber(main.segment), fragment: main.fragment }),

@@ -120,14 +120,7 @@ impl PairRelay {
 
 /// Who may sign in to a site's cameras with an access code.
 pub(super) fn access_to(state: &ControlState, site: &SiteId) -> Vec<proto::SiteAccess> {
-    let message = |access: &access::AccessCodeRecord| proto::SiteAccess {
-        user: access.user.to_string(),
-        code_hash: access.hash.to_bytes().into(),
-        role: access.role.name().to_owned(),
-        export: access.export,
-        created_us: access.created.map_or(0, |created| created.0),
-    };
-    state.accounts().access_to(site).iter().map(message).collect()
+    state.accounts().access_to(site).iter().map(access::AccessCodeRecord::to_proto).collect()
 }
 
 /// Returns whether it differs from the last. A machine with an earlier certificate doesn't replace that of a later one.

@@ -49,6 +49,16 @@ impl CameraProtection {
         }
     }
 
+    /// If a node `is_overloaded`, a camera isn't blamed for its silence.
+    #[must_use]
+    pub fn excused(self, is_overloaded: bool) -> Self {
+        let is_silent = matches!(
+            self.protection,
+            StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer | UnprotectedReason::NoStream)
+        );
+        Self { is_overloaded: self.is_overloaded || (is_overloaded && is_silent), ..self }
+    }
+
     /// As the API describes it.
     pub fn report(&self) -> StandbyCamera {
         let tried = self.tried.as_ref();

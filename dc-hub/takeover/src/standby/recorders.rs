@@ -368,6 +368,7 @@ fn camera_beat(id: &CameraId, recorded: &CameraRecording, status: Option<&Stream
         Some(RecordingState::Refused) => CameraState::Refused,
         Some(RecordingState::DiskFull) => CameraState::DiskFull,
         Some(RecordingState::DiskFailed) => CameraState::DiskFailed,
+        Some(RecordingState::NotScheduled) => CameraState::Idle,
         Some(_) => CameraState::Recording,
     };
     let durable = status.and_then(|status| status.durable);

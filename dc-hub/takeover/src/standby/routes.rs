@@ -205,18 +205,10 @@ impl SiteRoutes {
             let is_refused =
                 protection == StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed);
             let failure = is_refused.then(|| self.own_address_of(&camera)).flatten().map(own_address_advice);
-            let is_overloaded = is_overloaded
-                && matches!(
-                    protection,
-                    StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer | UnprotectedReason::NoStream)
-                );
             (
                 camera,
-                CameraProtection {
-                    failure,
-                    is_overloaded,
-                    ..CameraProtection::new(protection, tried, gateway)
-                },
+                CameraProtection { failure, ..CameraProtection::new(protection, tried, gateway) }
+                    .excused(is_overloaded),
             )
         };
         found.into_iter().map(describe).collect()

@@ -184,6 +184,7 @@ impl Dice {
             events_posted: self.maybe(|dice| dice.pick(&[false, true])),
             motion_sensitivity: self.maybe(|dice| dice.pick(&MotionSensitivity::NAMES).1),
             metadata: self.maybe(|dice| dice.0.random()),
+            hours: self.maybe(|_| "18:00-08:00; Sat, Sun".to_owned()),
             card: self.maybe(|dice| dice.0.random()),
             sub_rate_mbit: self.maybe(Self::decimal),
             quirks: self.maybe(|dice| {

@@ -135,6 +135,7 @@ impl Out {
         self.text("motion_sensitivity", sensitivity);
         self.put("metadata", footage.metadata);
         self.put("card", footage.card);
+        self.put("hours", footage.hours.as_ref().map(quoted));
         self.put("sub_rate_mbit", footage.sub_rate_mbit);
         self.put("quirks", footage.quirks.as_ref().map(|quirks| list(quirks.iter().map(quoted))));
         self.put("stream", footage.streams.as_ref().map(|streams| list(streams.iter().map(stream))));

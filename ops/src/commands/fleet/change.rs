@@ -43,24 +43,24 @@ pub struct RollbackArgs {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct ChangeArgs {
+pub(super) struct ChangeArgs {
     /// Only show the plan
     #[arg(long)]
-    dry_run: bool,
+    pub(super) dry_run: bool,
     /// Don't ask, even if something is removed or footage is deleted: the footage can't be brought back
     #[arg(long)]
-    yes: bool,
+    pub(super) yes: bool,
     /// List every change of a long plan, instead of counting those that are alike
     #[arg(long)]
-    full: bool,
+    pub(super) full: bool,
     #[command(flatten)]
-    common: CommonArgs,
+    pub(super) common: CommonArgs,
 }
 
 /// The members in which the request for a plan differs from the one that carries it out.
-struct Step {
-    dry_run: bool,
-    accept_deletion: bool,
+pub(super) struct Step {
+    pub(super) dry_run: bool,
+    pub(super) accept_deletion: bool,
     base_revision: Option<u64>,
 }
 
@@ -78,15 +78,7 @@ impl ApplyArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let fleet = fleet_file::toml_file::load(&self.file, |name| std::env::var(name).ok());
         let (fleet, only) = (accept(&self.file, fleet)?, self.only.labels()?);
-        let mut request = ApplyFleet { fleet, only, prune: self.prune, ..ApplyFleet::default() };
-        self.change.carry_out(|hub, step| {
-            Step {
-                dry_run: request.dry_run,
-                accept_deletion: request.accept_deletion,
-                base_revision: request.base_revision,
-            } = step;
-            hub.call(Method::POST, "/fleet", Some(&request))
-        })
+        self.change.apply(ApplyFleet { fleet, only, prune: self.prune, ..ApplyFleet::default() })
     }
 }
 
@@ -100,7 +92,18 @@ impl RollbackArgs {
 }
 
 impl ChangeArgs {
-    fn carry_out(
+    pub(super) fn apply(&self, mut request: ApplyFleet) -> anyhow::Result<bool> {
+        self.carry_out(|hub, step| {
+            Step {
+                dry_run: request.dry_run,
+                accept_deletion: request.accept_deletion,
+                base_revision: request.base_revision,
+            } = step;
+            hub.call(Method::POST, "/fleet", Some(&request))
+        })
+    }
+
+    pub(super) fn carry_out(
         &self,
         mut send: impl FnMut(&Client, Step) -> anyhow::Result<Verbatim<FleetPlan>>,
     ) -> anyhow::Result<bool> {

@@ -7,6 +7,7 @@ mod import;
 mod invite;
 mod labels;
 mod plan;
+pub(super) mod retention;
 mod status;
 
 pub use change::ApplyArgs;

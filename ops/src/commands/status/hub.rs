@@ -1,7 +1,8 @@
 //! The status of a hub and its sites.
 
 use api::status::{
-    GatewayState, HoldCounts, HubStatus, Interruption, Retention, StoreState, Transport, VaultStatus,
+    GatewayState, HoldCounts, HubStatus, Interruption, KeptLonger, Retention, StoreState, Transport,
+    VaultStatus,
 };
 
 use super::super::table::{Table, Tone, cell, number};
@@ -43,7 +44,8 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
             cell(format!("{at_sites} only at sites, {at_hub} only at the hub{untold}")),
         ]);
     }
-    for sentence in hub.differing_retention.iter().flat_map(|retention| retention.sentences()) {
+    let differing = hub.differing_retention.iter().flat_map(|retention| retention.sentences());
+    for sentence in differing.chain(KeptLonger::sentences(&hub.kept_longer)) {
         head.row([cell("retention"), cell(sentence)]);
     }
     let mut text = head.render(view.colours) + "\n";

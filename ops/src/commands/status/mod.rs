@@ -148,7 +148,7 @@ fn cameras<'a>(
                 }
                 _ => sentence(camera, clock),
             };
-            let tone = Tone::of(camera.recorder() == CurrentRecorder::Site);
+            let tone = Tone::of(camera.is_well());
             let both = Vec::from_iter(called.site.iter().chain(called.cameras.get(&camera.id)).cloned());
             table.row([cell(format!("{name}/{}", camera.id)), cell(both.join(", ")), cell(text).tone(tone)]);
         }

@@ -98,7 +98,8 @@ fn streams(site: &AgentStatus, view: &View<'_>) -> Table {
             stream.last_durable_us.map_or_else(|| "never".to_owned(), |at| format!("{} ago", view.age(at)));
         table.row([
             cell(name),
-            cell(&stream.state).tone(Tone::of(stream.state == "recording")),
+            cell(&stream.state)
+                .tone(Tone::of(["recording", api::status::NOT_SCHEDULED].contains(&stream.state.as_str()))),
             number(age),
             number(stream.frames),
             number(human::bytes(stream.bytes)),

@@ -92,7 +92,7 @@ impl Installation {
     /// Creates an administrator, and returns a link that signs in and shows the live pictures.
     pub(super) fn invite(&self) -> anyhow::Result<String> {
         let password = format!("{:032x}", u128::from_le_bytes(wire::clock::random_id()));
-        let grants = vec![Grant { role: Role::Administrator, scope: Scope::All, export: true }];
+        let grants = vec![Grant::new(Role::Administrator, Scope::All, true)];
         let user = NewUser { user: UserName::new(USER)?, password: Some(password.clone()), grants };
         self.hub.client()?.call::<IgnoredAny>(Method::POST, "/users", Some(&user))?;
         Ok(format!("http://{}/live#user={USER}&password={password}", self.hub.http))

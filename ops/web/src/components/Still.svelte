@@ -43,7 +43,12 @@
   let naturalHeight = $state(0);
   let isInView = $state(false);
   let recentUs = $state(clock.nowUs() - DELAY);
-  const url = $derived(href(cameraUrl(site, camera, 'still'), { at: atUs ?? recentUs, width }));
+  // The latest picture counts as live. The fragment only makes it another address.
+  const url = $derived(
+    !atUs && session.mayBeLiveOnly
+      ? `${href(cameraUrl(site, camera, 'still'), { width })}#${recentUs}`
+      : href(cameraUrl(site, camera, 'still'), { at: atUs ?? recentUs, width }),
+  );
   let dueUs = Infinity;
 
   $effect(() => {
@@ -52,6 +57,7 @@
 
   $effect(() => {
     if (!isInView) return;
+    if (!session.may('watch', site)) return void (source = null);
     const [wanted, request] = [url, new AbortController()];
     dueUs = Infinity;
     queue = queue.then(() => load(wanted, request.signal));

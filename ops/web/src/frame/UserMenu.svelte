@@ -40,6 +40,7 @@
       </DropdownMenu.Item>
       {@render link('/accounts', t.accounts.title)}
       {@render link('/alerts', t.alerts.title)}
+      {@render link('/approvals', t.approvals.title)}
       {@render link('/audit', t.audit.title)}
       {#if session.isHub}
         <DropdownMenu.Item onSelect={() => (changesPassword = true)}>{t.accounts.changeOwnPassword}</DropdownMenu.Item>

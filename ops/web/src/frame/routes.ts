@@ -13,6 +13,7 @@ export interface Route {
 }
 
 const atHub = () => session.isHub;
+const mayWatch = () => session.maySomewhere('watch');
 const mayExport = () => session.maySomewhere('export');
 const administersHub = () => session.isHub && session.may('administer');
 const exports = () => import('../pages/exports/Exports.svelte');
@@ -62,9 +63,9 @@ const ROUTES: Route[] = [
   { path: '/problems', title: t.problems.title, load: () => import('../pages/problems/Problems.svelte') },
   { path: '/report', title: t.report.title, load: () => import('../pages/report/Report.svelte'), allowed: atHub },
   { path: '/pairs', title: t.pairs.title, load: () => import('../pages/pairs/Pairs.svelte'), allowed: atHub },
-  { path: '/live', title: t.live.title, load: () => import('../pages/Live.svelte') },
-  { path: '/timeline', title: t.timeline.title, load: () => import('../pages/Timeline.svelte') },
-  { path: '/search', title: t.search.title, load: () => import('../pages/search/Search.svelte') },
+  { path: '/live', title: t.live.title, load: () => import('../pages/Live.svelte'), allowed: mayWatch },
+  { path: '/timeline', title: t.timeline.title, load: () => import('../pages/Timeline.svelte'), allowed: mayWatch },
+  { path: '/search', title: t.search.title, load: () => import('../pages/search/Search.svelte'), allowed: mayWatch },
   { path: '/drills', title: t.drills.title, load: () => import('../pages/drills/Drills.svelte'), allowed: atHub },
   {
     path: '/drills/:id',
@@ -73,6 +74,12 @@ const ROUTES: Route[] = [
     allowed: atHub,
   },
   { path: '/exports', title: t.exports.title, load: exports, allowed: mayExport },
+  {
+    path: '/exports/masked',
+    title: t.masking.title,
+    load: () => import('../pages/masking/MaskedCopy.svelte'),
+    allowed: mayExport,
+  },
   { path: '/exports/new', title: t.exports.title, load: exports, allowed: mayExport },
   {
     path: '/exports/:id',
@@ -102,7 +109,13 @@ const ROUTES: Route[] = [
     path: '/audit',
     title: t.audit.title,
     load: () => import('../pages/accounts/Audit.svelte'),
-    allowed: () => session.may('administer'),
+    allowed: () => session.maySomewhere('audit'),
+  },
+  {
+    path: '/approvals',
+    title: t.approvals.title,
+    load: () => import('../pages/approvals/Approvals.svelte'),
+    allowed: () => session.isHub && !!session.user?.approval_required_for,
   },
 ];
 

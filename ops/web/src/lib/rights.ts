@@ -2,7 +2,7 @@
 
 import type { Schemas } from './api';
 
-export type Right = 'view' | 'export' | 'operate' | 'administer';
+export type Right = 'view' | 'export' | 'operate' | 'administer' | 'audit' | 'watch';
 type Grant = Schemas['Grant'];
 type Place = 'somewhere' | 'everywhere' | { site: string; labels: Record<string, string> };
 
@@ -14,7 +14,9 @@ function includes(grant: Grant, right: Right): boolean {
   return {
     view: true,
     export: grant.export === true,
-    operate: grant.role !== 'viewer',
+    watch: grant.role !== 'auditor',
+    audit: grant.role === 'auditor' || (grant.role === 'administrator' && grant.scope === 'all'),
+    operate: grant.role === 'operator' || grant.role === 'administrator',
     administer: grant.role === 'administrator',
   }[right];
 }

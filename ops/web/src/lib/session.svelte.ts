@@ -76,6 +76,14 @@ class Session {
     return this.isHub && fleet.sites?.length === 1 && !this.may('view') && !this.maySomewhere('administer');
   }
 
+  /** Whether recordings may be kept from the user, however recent they are. */
+  get mayBeLiveOnly(): boolean {
+    return (
+      this.user?.approval_required_for === 'recordings' ||
+      !!this.user?.grants.some(({ limits }) => limits?.last_minutes === 0)
+    );
+  }
+
   maySomewhere(right: Right): boolean {
     return allows(this.user?.grants ?? [], right, 'somewhere');
   }

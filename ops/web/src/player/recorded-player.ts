@@ -121,7 +121,7 @@ export class RecordedPlayer {
     hls.on(Hls.Events.ERROR, (_, error) => {
       this.#problem ??= problemOf(error);
       const answer = error.networkDetails as XMLHttpRequest | undefined;
-      if (error.response?.code !== 503) return;
+      if (error.response?.code !== 503 && error.response?.code !== 403) return;
       this.refusal = refusalOf(answer?.response);
       // A request that waits for a conversion takes one of the browser's few connections from the other cameras.
       if (this.query.h264 && !this.video.buffered.length) {

@@ -119,8 +119,8 @@
   {#if empty}
     <div class="none">
       <b>{moment.state === 'missing' && !isRecorded ? t.timeline.notRecorded : t.live.noPicture}</b>
-      <span>{isRecorded ? t.timeline.notLoaded : describe(moment)}</span>
-      {#if refusal}<span>{sentence(refusal)}</span>{/if}
+      {#if !refusal}<span>{isRecorded ? t.timeline.notLoaded : describe(moment)}</span>{/if}
+      {#if refusal}<span>{sentence(refusal).replaceAll('`', '')}</span>{/if}
       {#if big && !isRecorded}<button class="btn" onclick={onnearest}>{t.timeline.nearestRecording}</button>{/if}
     </div>
   {/if}

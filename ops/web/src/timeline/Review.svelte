@@ -217,7 +217,13 @@
 {/if}
 {#if unseen}<p class="soft small">{t.events.unseen(unseen)}</p>{/if}
 {#if timeline.selection?.length}
-  <Selection {coverage} {zone} range={timeline.selection} onclear={() => (timeline.selection = undefined)} />
+  <Selection
+    camera={large.camera}
+    {coverage}
+    {zone}
+    range={timeline.selection}
+    onclear={() => (timeline.selection = undefined)}
+  />
 {/if}
 {#if mayExport}<ClipTray site={coverage.site} {zone} />{/if}
 <GapTable {coverage} {zone} view={timeline.view} onseek={(at) => timeline.seek(at)} />

@@ -9,14 +9,20 @@
   import { router } from '../lib/router.svelte';
   import { session } from '../lib/session.svelte';
   import { formatLength } from '../lib/time';
+  import AskDialog from '../pages/approvals/AskDialog.svelte';
   import { t } from '../texts';
   import type { Coverage } from './coverage.svelte';
   import { formatRange } from './format';
   import HoldDialog from './HoldDialog.svelte';
   import type { TimeRange } from './range';
 
-  let { coverage, range, zone, onclear }: { coverage: Coverage; range: TimeRange; zone: string; onclear: () => void } =
-    $props();
+  let {
+    coverage,
+    range,
+    zone,
+    camera,
+    onclear,
+  }: { camera: string; coverage: Coverage; range: TimeRange; zone: string; onclear: () => void } = $props();
 
   const { site, cameras } = $derived(coverage);
   const mayOperate = $derived(session.isHub && session.may('operate', site));
@@ -26,6 +32,7 @@
   );
   const facts = $derived([formatLength(range.length), t.units.cameras(cameras.length), coverage.summarize(range)]);
   let holding = $state(false);
+  let asking = $state(false);
   let done = $state.raw<{ range: TimeRange; result: string }>();
   const keptAtSite = $derived(mayOperate ? coverage.keptAtSite(range) : []);
   const fetching = new Task();
@@ -70,9 +77,20 @@
     {#if mayOperate}<button class="btn" onclick={() => (holding = true)}>
         <Icon name="hold" />{t.timeline.hold}
       </button>{/if}
+    {#if session.isHub && session.user?.approval_required_for}<button class="btn" onclick={() => (asking = true)}>
+        {t.approvals.ask}
+      </button>{/if}
+    {#if mayExport}<a class="btn" href={href('/exports/masked', { site, camera, from: range.from, to: range.to })}>
+        {t.masking.title}
+      </a>{/if}
     {#if mayExport}<a class="btn primary" href={exportPage}><Icon name="download" />{t.timeline.export}</a>{/if}
     <button class="btn quiet only" aria-label={t.timeline.clear} onclick={onclear}><Icon name="no" /></button>
   </span>
 </div>
 <Refusal error={fetching.error} />
+{#if asking}<AskDialog
+    footage={{ site, cameras: [camera], from: range.from, to: range.to }}
+    onclose={() => (asking = false)}
+    ondone={() => router.go('/approvals')}
+  />{/if}
 {#if holding}<HoldDialog {coverage} {range} {zone} {onclose} />{/if}

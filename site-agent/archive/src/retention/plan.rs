@@ -148,6 +148,11 @@ impl DeletionRules {
             .map(|age| age.max(self.limits(camera, true).age_max.unwrap_or(age)))
     }
 
+    /// The age at which the copy of another site's footage is deleted.
+    pub fn age_of_copies(&self, site: &SiteId) -> Option<Duration> {
+        self.limits(&CameraKey { site: site.clone(), id: String::new() }, true).age_max
+    }
+
     /// For a segment that no hold keeps.
     pub(super) fn judge(&self, segment: &Segment, camera_bytes: u64, now: Option<TrustedTime>) -> Fate {
         let Segment { start, end, other_time, .. } = *segment;

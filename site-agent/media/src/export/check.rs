@@ -13,6 +13,7 @@ use wire::proto::FragmentBox;
 use super::source::Source;
 use super::{ExportError, Exporter};
 use crate::boxes::{Boxes, Cursor, find};
+use crate::frame::VideoTrack;
 use crate::header::length_90k;
 use crate::nal::parameter_sets;
 use crate::read::{Header, ReadError, parse_fragment};
@@ -88,6 +89,11 @@ impl ExportChecker {
         self.after_invalid = checked.is_err();
         self.any_invalid |= checked.is_err();
         checked
+    }
+
+    /// Of the last fragment's recording.
+    pub(crate) fn video(&self) -> Option<&VideoTrack> {
+        self.recorded.as_ref().map(|(header, _)| &header.video)
     }
 
     fn check(&mut self, exported: &Bytes) -> Result<RecordedFragment, ExportError> {

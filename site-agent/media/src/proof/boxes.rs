@@ -34,7 +34,7 @@ impl<R: Read> FileBoxes<R> {
     }
 
     /// Are these the next boxes? They are still to be taken afterwards.
-    pub(super) fn continues_with(&mut self, kinds: &[&[u8; 4]]) -> bool {
+    pub(crate) fn continues_with(&mut self, kinds: &[&[u8; 4]]) -> bool {
         kinds.iter().enumerate().all(|(index, kind)| {
             if index == self.ahead.len() {
                 let next = self.read();

@@ -17,6 +17,7 @@ mod completeness;
 mod devices;
 mod file;
 mod locate;
+mod masked;
 mod periods;
 mod pieces;
 mod report;
@@ -42,9 +43,11 @@ use crate::seekable::read_fragmented;
 pub(crate) use boxes::{FileBoxes, VIEWING_COPY_MARK};
 pub use clock::{ClockFinding, DeclaredClock};
 pub use devices::OtherDevicePart;
+pub(crate) use masked::MASKED_COPY_MARK;
+pub use masked::mask_statement;
 pub use report::{
-    Finding, FindingKind, FootageRole, LedgerHead, Received, Report, Signatory, SignatoryKind, SignedExport,
-    SignedFootage, Verdict,
+    Finding, FindingKind, FootageRole, LedgerHead, Masked, Received, Report, Signatory, SignatoryKind,
+    SignedExport, SignedFootage, Verdict,
 };
 pub use signers::Trust;
 pub use sources::{OtherSource, SourcedPeriod};
@@ -59,8 +62,15 @@ pub fn verify_export(file: impl Read) -> Report {
 ///
 /// The file's layout decides by which rules, and its proof has to name the same format. So no change of the
 /// proof gets a file checked by weaker rules.
-pub fn verify_export_with(file: impl Read, trust: &Trust) -> Report {
-    let unwrapped = read_fragmented(file, |fragmented| {
+pub fn verify_export_with(mut file: impl Read, trust: &Trust) -> Report {
+    let mut front = Vec::new();
+    if let Err(error) = file.by_ref().take(masked::FRONT_BYTES as u64).read_to_end(&mut front) {
+        return Report { problems: vec![format!("can't read the file: {error}")], ..Report::default() };
+    }
+    if let Some(bytes) = masked::pictures_bytes(&front) {
+        return masked::verify(&front, bytes, file, trust);
+    }
+    let unwrapped = read_fragmented(front.as_slice().chain(file), |fragmented| {
         let mut boxes = FileBoxes::new(fragmented);
         if compat::has_format_1(&mut boxes) { compat::verify(boxes) } else { verify::verify(boxes, trust) }
     });
@@ -302,12 +312,7 @@ impl ProofDocument {
 
     /// The content of the proof box.
     pub fn encode(&self) -> Vec<u8> {
-        // The document only contains strings, numbers and lists, so this can't fail.
-        let mut bytes = serde_json::to_vec(self).unwrap_or_default();
-        let hash = blake3::hash(&bytes);
-        bytes.push(b'\n');
-        bytes.extend_from_slice(hash.to_hex().as_bytes());
-        bytes
+        encode_document(self)
     }
 
     /// Reads the content of a proof box.
@@ -318,6 +323,15 @@ impl ProofDocument {
         }
         Ok(document)
     }
+}
+
+fn encode_document(document: &impl Serialize) -> Vec<u8> {
+    // A document only contains strings, numbers and lists, so this can't fail.
+    let mut bytes = serde_json::to_vec(document).unwrap_or_default();
+    let hash = blake3::hash(&bytes);
+    bytes.push(b'\n');
+    bytes.extend_from_slice(hash.to_hex().as_bytes());
+    bytes
 }
 
 /// Reads the content of a proof box in a file that is laid out as format `expected`.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use wire::{OriginId, Seq, UnixMicros};
 
 use super::{
@@ -15,6 +15,9 @@ pub struct Report {
     /// There are no problems. That alone doesn't say who recorded it: see `verdict`.
     pub ok: bool,
     pub verdict: Verdict,
+    /// Of a masked copy, whose stream, times, gaps and heads are what its maker states of the original.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub masked: Option<Masked>,
     /// The format by whose rules it was checked. `None` without a readable proof.
     pub format: Option<u32>,
     /// `site/camera/stream`.
@@ -74,8 +77,17 @@ pub struct Report {
     pub problems_more: usize,
 }
 
+/// What a masked copy says beyond what an export does.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Masked {
+    /// As the API takes it.
+    pub masking: serde_json::Value,
+    /// What its maker found when it checked the original.
+    pub original_check: String,
+}
+
 /// A position in a ledger.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LedgerHead {
     pub origin: OriginId,
     pub seq: Seq,
@@ -93,6 +105,8 @@ pub enum Verdict {
     /// Intact and signed, but nothing to trust was given.
     Unchecked,
     Verified,
+    /// A masked copy, as its maker signed it.
+    Masked,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -10,8 +10,7 @@ use super::{ProofDocument, hex};
 impl ProofDocument {
     /// Adds what a verifier needs to know of the authority, and signs. A signer without a key changes nothing.
     pub fn seal(&mut self, signer: &Signer) {
-        let own = signer.sign_document(&[]).and_then(|signature| verify_document(&[], &signature).ok());
-        let Some(own) = own else { return };
+        let Some(own) = own(signer) else { return };
         let (pieces, records) = (Piece::all(self), GapRecord::all(self));
         let absent = recorded_but_absent(&pieces, &records);
         let mut signers = vec![own];
@@ -41,16 +40,23 @@ impl ProofDocument {
     /// Replaces the signature by one over the document as it is.
     pub fn sign(&mut self, signer: &Signer) {
         self.signature = None;
-        // The document only contains strings, numbers and lists, so this can't fail.
-        let line = serde_json::to_vec(self).unwrap_or_default();
-        let signature = line.strip_suffix(b"}").and_then(|signed| signer.sign_document(signed));
-        self.signature = signature.map(|signature| hex(&signature.encode_to_vec()));
+        self.signature = signature_of(self, signer);
     }
 }
 
 /// An export leaves the company, so it says nothing about other machines.
-fn concerning(mut authority: Authority, signers: &[Signatory]) -> Authority {
+pub(super) fn concerning(mut authority: Authority, signers: &[Signatory]) -> Authority {
     authority.revocations = authority.revocations.concerning(signers.iter().map(|signer| &signer.chain));
     let roots: Vec<_> = signers.iter().filter_map(|signer| authority.root_of(signer)).collect();
     authority.pinned_to(&roots)
+}
+
+pub(super) fn own(signer: &Signer) -> Option<Signatory> {
+    verify_document(&[], &signer.sign_document(&[])?).ok()
+}
+
+/// To be added as the document's last field.
+pub(super) fn signature_of(document: &impl serde::Serialize, signer: &Signer) -> Option<String> {
+    let line = serde_json::to_vec(document).ok()?;
+    Some(hex(&signer.sign_document(line.strip_suffix(b"}")?)?.encode_to_vec()))
 }

@@ -43,8 +43,8 @@ impl Trust {
     }
 
     /// The trusted roots, and all revocations.
-    fn authority_for(&self, document: &ProofDocument) -> Authority {
-        let stated = stated_authority(document);
+    pub(super) fn authority_for(&self, stated: Option<&str>) -> Authority {
+        let stated = stated_authority(stated);
         let stated = if self.names_authority() { stated.pinned_to(&self.fingerprints) } else { stated };
         let mut authority = self.authority.clone().unwrap_or_default();
         authority.roots.extend(stated.roots);
@@ -53,9 +53,8 @@ impl Trust {
     }
 }
 
-fn stated_authority(document: &ProofDocument) -> Authority {
-    let stated =
-        document.authority.as_ref().and_then(|pem| Authority::from_pem(&Pem::parse(pem.as_bytes())).ok());
+fn stated_authority(pem: Option<&str>) -> Authority {
+    let stated = pem.and_then(|pem| Authority::from_pem(&Pem::parse(pem.as_bytes())).ok());
     stated.filter(|stated| stated.roots.len() <= ROOTS_MAX).unwrap_or_default()
 }
 
@@ -68,20 +67,25 @@ pub(super) struct SignedProof<'a> {
     pub(super) records: &'a [GapRecord<'a>],
 }
 
-impl SignedProof<'_> {
-    fn exporter(&self) -> Option<signing::Signatory> {
-        let signature = self.document.signature.as_deref()?;
-        let line = &self.payload[..self.payload.iter().rposition(|byte| *byte == b'\n')?];
-        let signed = line.strip_suffix(format!(",\"signature\":\"{signature}\"}}").as_bytes())?;
-        verify_document(signed, &Signature::decode(unhex(signature)?.as_slice()).ok()?).ok()
-    }
+pub(super) fn document_signer(payload: &[u8], signature: Option<&str>) -> Option<signing::Signatory> {
+    let (signature, line) = (signature?, &payload[..payload.iter().rposition(|byte| *byte == b'\n')?]);
+    let signed = line.strip_suffix(format!(",\"signature\":\"{signature}\"}}").as_bytes())?;
+    verify_document(signed, &Signature::decode(unhex(signature)?.as_slice()).ok()?).ok()
+}
+
+/// The fingerprints of a document's roots that aren't `trusted`.
+pub(super) fn untrusted(stated: Option<&str>, trusted: &Authority) -> Vec<String> {
+    let mut untrusted = stated_authority(stated);
+    untrusted.roots.retain(|root| !trusted.roots.contains(root));
+    untrusted.fingerprints().map(|root| root.to_string()).collect()
 }
 
 /// Enters the signers in the report.
 pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report) -> Vec<Finding> {
     let document = proof.document;
-    let authority = trust.authority_for(document);
-    let exporter = proof.exporter().map(|exporter| describe(&authority, &exporter));
+    let authority = trust.authority_for(document.authority.as_deref());
+    let exporter = document_signer(proof.payload, document.signature.as_deref())
+        .map(|exporter| describe(&authority, &exporter));
     let node_vouches =
         exporter.as_ref().is_some_and(|one| one.kind == SignatoryKind::Node && is_trusted(one));
     let mut check = SignerCheck { authority, keys: &trust.recorder_keys, node_vouches, findings: Vec::new() };
@@ -110,9 +114,7 @@ pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report)
     let roots: BTreeSet<_> = signers.filter_map(|signer| signer.authority.clone()).collect();
     report.authorities = roots.into_iter().collect();
     if check.findings.iter().any(|finding| finding.kind == FindingKind::Foreign) {
-        let mut untrusted = stated_authority(document);
-        untrusted.roots.retain(|root| !check.authority.roots.contains(root));
-        report.untrusted_authorities = untrusted.fingerprints().map(|root| root.to_string()).collect();
+        report.untrusted_authorities = untrusted(document.authority.as_deref(), &check.authority);
     }
     let declared = document.exported.as_ref();
     report.exported = exporter.map(|signer| SignedExport {
@@ -221,7 +223,7 @@ impl SignerCheck<'_> {
     }
 }
 
-fn describe(authority: &Authority, signer: &signing::Signatory) -> Signatory {
+pub(super) fn describe(authority: &Authority, signer: &signing::Signatory) -> Signatory {
     let root = authority.root_of(signer);
     let (kind, name) = match &signer.chain.holder {
         CertificateSubject::Hub(node) => (SignatoryKind::Node, node.clone()),

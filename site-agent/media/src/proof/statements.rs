@@ -4,7 +4,7 @@ use wire::UnixMicros;
 
 use super::boxes::VIEWING_COPY;
 use super::report::{FindingKind, FootageRole, Report, Signatory, SignatoryKind, SignedFootage, Verdict};
-use super::{ClockFinding, DeclaredRecorder, ProofDocument, RecorderKind};
+use super::{ClockFinding, DeclaredRecorder, Masked, ProofDocument, RecorderKind};
 
 /// Writes times, with their zone.
 pub trait ShowTime {
@@ -14,7 +14,7 @@ pub trait ShowTime {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Statement {
-    /// `device`, `clock`, `recorded`, `received`, `key`, `recorder`, `exported`, `case`, `authority` or `note`.
+    /// `masked`, `original`, `device`, `clock`, `recorded`, `received`, `key`, `recorder`, `exported`, `case`, `authority` or `note`.
     pub label: &'static str,
     pub text: String,
 }
@@ -24,6 +24,18 @@ pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
     let mut all = Vec::new();
     let mut say = |label, text| all.push(Statement { label, text });
     let range = |from, to| times.range(UnixMicros(from), UnixMicros(to));
+    if let Some(Masked { masking, original_check }) = &report.masked {
+        let what = if masking["mode"] == "hide" {
+            "what is inside its boxes"
+        } else {
+            "all but what is inside its boxes"
+        };
+        say(
+            "masked",
+            format!("it hides {what}, of which it has {}", masking["masks"].as_array().map_or(0, Vec::len)),
+        );
+        say("original", format!("by its maker's check, {original_check}"));
+    }
     for part in &report.other_devices {
         let (when, found, expected) = (range(part.from_us, part.to_us), &part.found, &part.expected);
         say(
@@ -78,11 +90,19 @@ pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
     all
 }
 
-/// The result in one line. It begins with `verified`, `intact, signer not checked`, `intact, unsigned` or `NOT ok`.
+/// The result in one line. It begins with `verified`, `intact, signer not checked`, `intact, unsigned`, `masked copy` or `NOT ok`.
 pub fn verdict_line(report: &Report) -> String {
     let older_format = report.format.filter(|format| *format < ProofDocument::FORMAT);
     let line = match (report.verdict, older_format) {
         (Verdict::Failed, _) => return failure(report),
+        (Verdict::Masked, _) => {
+            let maker = if report.authority_checked {
+                "a machine of this installation"
+            } else {
+                "its maker, who wasn't checked,"
+            };
+            format!("masked copy, not the original: it is unchanged since {maker} signed it")
+        }
         (_, Some(format)) => format!(
             "intact, unsigned: pictures and sound match their recorded checksums; the older format {format} proves no more"
         ),

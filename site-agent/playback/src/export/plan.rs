@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use access::Sight;
 use archive::coverage::{RecordingCompleteness, RecordingOverlap, Span, SpanKind};
 use archive::others::OtherArchives;
 use archive::timeline::Timeline;
@@ -53,6 +54,7 @@ pub struct ExportPlan {
     pub chosen: Option<String>,
     /// From when on a hub node that can't be asked may have frames of the range.
     unseen_from: Option<UnixMicros>,
+    sight: Sight,
     pub(super) others: OtherArchives,
     pub(super) pieces: Vec<FragmentRange>,
     pub(super) headers: BTreeMap<HeaderHash, Header>,
@@ -157,6 +159,7 @@ impl ExportPlan {
             recorders: Vec::new(),
             chosen: None,
             unseen_from: unseen(footage, timeline).first().map(|span| span.start),
+            sight: footage.sight.clone(),
             others: footage.others.clone(),
             pieces: Vec::new(),
             headers: BTreeMap::new(),
@@ -286,7 +289,7 @@ impl ExportPlan {
             self.leave_out(span, DAMAGED, Some(GapCause::Corrupt), "the ledger entry is missing");
             return Ok(());
         };
-        let choices = segment_choices(segment);
+        let choices = self.in_sight(segment_choices(segment));
         let Some((first, last)) = self.choose(&choices, (span, reach), ledger, number) else { return Ok(()) };
         let Some(piece) = FragmentRange::of(ledger, (seq, segment), [first, last]) else { return Ok(()) };
         let read = || self.others.reader(archive, ledger, segment)?.part(0);
@@ -305,6 +308,12 @@ impl ExportPlan {
         Ok(())
     }
 
+    /// The first unbroken run of those that may be seen.
+    fn in_sight(&self, all: Vec<CandidateFragment>) -> Vec<CandidateFragment> {
+        let is_seen = |one: &CandidateFragment| self.sight.covers((one.start, one.end));
+        all.into_iter().skip_while(|one| !is_seen(one)).take_while(is_seen).collect()
+    }
+
     fn lengthen(&mut self, ticks: u64) {
         self.lasts_90k = self.lasts_90k.map(|total| total.saturating_add(ticks));
     }
@@ -319,7 +328,7 @@ impl ExportPlan {
     ) -> Option<()> {
         let (seq, earlier) =
             self.neighbour(archive, (ledger, &segment.header_hash), segment.number.checked_sub(1)?)?;
-        let (choices, seam) = (segment_choices(&earlier), UnixMicros(segment.start_us));
+        let (choices, seam) = (self.in_sight(segment_choices(&earlier)), UnixMicros(segment.start_us));
         let first =
             choices.iter().rfind(|choice| choice.key && choice.start <= reach.from).or(choices.first())?;
         let overlap = FragmentRange::of(ledger, (seq, &earlier), [first, choices.last()?])?;
@@ -342,7 +351,7 @@ impl ExportPlan {
     ) -> Option<()> {
         let (seq, later) =
             self.neighbour(archive, (ledger, &segment.header_hash), segment.number.checked_add(1)?)?;
-        let (choices, seam) = (segment_choices(&later), UnixMicros(segment.end_us));
+        let (choices, seam) = (self.in_sight(segment_choices(&later)), UnixMicros(segment.end_us));
         let last = choices.iter().rfind(|choice| choice.start < reach.to)?;
         let overlap = FragmentRange::of(ledger, (seq, &later), [choices.first()?, last])?;
         let piece = self
@@ -363,8 +372,8 @@ impl ExportPlan {
         let own = piece.seq.and_then(|_| self.neighbour(archive, of_run, piece.number.0));
         let is_own = |tail: &&UnfinishedSpan| tail.ledger == piece.ledger && tail.segment == piece.number;
         let choices = match &own {
-            Some((_, segment)) => segment_choices(segment),
-            None => tail_choices(open.iter().find(is_own)?),
+            Some((_, segment)) => self.in_sight(segment_choices(segment)),
+            None => self.in_sight(tail_choices(open.iter().find(is_own)?)),
         };
         if let Some(key) = choices.iter().rfind(|choice| choice.key && choice.part < piece.first) {
             let lead = FragmentRange { first: key.part, last: piece.first - 1, ..piece.clone() };
@@ -373,7 +382,7 @@ impl ExportPlan {
             return Some(());
         }
         let (seq, earlier) = self.neighbour(archive, of_run, piece.number.0.checked_sub(1)?)?;
-        let choices = segment_choices(&earlier);
+        let choices = self.in_sight(segment_choices(&earlier));
         let ends = [choices.iter().rfind(|choice| choice.key)?, choices.last()?];
         let lead = FragmentRange::of(&piece.ledger, (seq, &earlier), ends)
             .filter(|_| earlier.end_us == piece.start.0)?;
@@ -396,7 +405,7 @@ impl ExportPlan {
     }
 
     fn add_tail(&mut self, (span, reach): (&Span, Reach), tail: &UnfinishedSpan, header: Bytes) {
-        let choices = tail_choices(tail);
+        let choices = self.in_sight(tail_choices(tail));
         let Some((first, last)) = self.choose(&choices, (span, reach), &tail.ledger, tail.segment) else {
             return;
         };

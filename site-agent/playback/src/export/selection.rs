@@ -13,6 +13,7 @@ use super::plan::ExportPlan;
 use super::true_time::stored_range;
 use super::unseen::unseen;
 use crate::footage::StreamFootage;
+use crate::recordings::range_in_sight;
 
 pub struct Selection {
     /// With a choice, what only other recorders have is a gap.
@@ -31,7 +32,7 @@ impl Selection {
         range: (UnixMicros, UnixMicros),
         choice: Option<&RecorderChoice>,
     ) -> Result<Self, ExportError> {
-        let (range, mut timeline) = stored_range(footage, range)?;
+        let (range, mut timeline) = stored_range(footage, range_in_sight(footage, range)?)?;
         let mut recorders = recorders(footage, &timeline);
         if let Some(choice) = choice {
             let marked = choice.mark(&mut recorders);

@@ -155,6 +155,7 @@ mod tests {
                 let footage = StreamFootage {
                     tails: &Unfinished,
                     others,
+                    sight: footage.sight.clone(),
                     context: footage.context.clone(),
                     ..*footage
                 };

@@ -20,8 +20,8 @@ use super::FeedItem;
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
 use crate::hls::StoredSegment;
-use crate::hls::playlist::{Playlist, Segment};
-use crate::hls::recordings::recordings;
+use crate::playlist::{Playlist, Segment};
+use crate::recordings::recordings;
 use frames::Frames;
 
 /// How much footage is listed at once. More than [`ENTRY_DELAY_MAX`].

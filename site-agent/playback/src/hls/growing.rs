@@ -12,12 +12,12 @@ use parking_lot::Mutex;
 use wire::UnixMicros;
 use wire::shares::SharedLimit;
 
-use super::playlist::Playlist;
 use super::playlist_file;
-use super::recordings::recordings;
 use super::render::{Player, render};
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
+use crate::playlist::Playlist;
+use crate::recordings::recordings;
 
 /// Players reload a playlist every few seconds.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(120);

@@ -3,9 +3,7 @@
 mod durations;
 mod growing;
 mod player_segment;
-pub(crate) mod playlist;
 mod playlist_file;
-pub(crate) mod recordings;
 mod render;
 mod segments;
 
@@ -14,9 +12,10 @@ use wire::UnixMicros;
 
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
+use crate::playlist::Playlist;
+use crate::recordings::recordings;
 pub use growing::GrowingPlaylists;
 pub use player_segment::{MediaSegment, PlayerSegment};
-use playlist::Playlist;
 pub use render::Player;
 pub use segments::StoredSegment;
 
@@ -31,7 +30,7 @@ pub fn playlist(
     if let Some(text) = growing.render(footage, range, player, now)? {
         return Ok(text);
     }
-    let playlist = Playlist::finished(&recordings::recordings(footage, range)?);
+    let playlist = Playlist::finished(&recordings(footage, range)?);
     if playlist.segments.is_empty() {
         if let Some(place) = footage.timeline(range)?.elsewhere() {
             return Err(ArchiveError::Elsewhere(place.to_owned()).into());

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::playlist::{Playlist, Segment};
+use crate::playlist::{Playlist, Segment};
 
 #[derive(Serialize, Deserialize)]
 struct PlaylistUpdate<'a> {

@@ -3,7 +3,7 @@
 use media::proof::rfc3339;
 use wire::OriginKind;
 
-use super::playlist::{Playlist, SECOND_90K};
+use crate::playlist::{Playlist, SECOND_90K};
 
 /// Sound may begin before the picture, and times in MP4 can't be negative.
 const FIRST_POSITION_90K: i64 = 10 * SECOND_90K;

@@ -11,10 +11,10 @@ use wire::entry::part_lengths;
 use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros, proto};
 
 use super::player_segment::{MediaSegment, PlayerSegment};
-use super::playlist::SEGMENT_BYTES_MAX;
 use crate::edges::distinct_starts;
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
+use crate::playlist::SEGMENT_BYTES_MAX;
 
 /// A segment of the archive.
 pub struct StoredSegment<'a> {
@@ -89,6 +89,7 @@ impl<'a> StoredSegment<'a> {
     /// The entry and the file of a finished segment, whatever its size.
     pub fn unchanged(&self) -> Result<(&proto::Segment, SegmentReader), PlaybackError> {
         let entry = self.entry.as_ref().ok_or_else(|| self.missing())?;
+        self.footage.check_sight((UnixMicros(entry.start_us), UnixMicros(entry.end_us)))?;
         Ok((entry, self.footage.reader(&self.ledger, entry)?))
     }
 
@@ -182,13 +183,15 @@ impl<'a> StoredSegment<'a> {
 
     fn parse(&self, parts: &[(u32, i64)]) -> Result<Vec<ParsedFragment>, PlaybackError> {
         let (mut fragments, mut bytes) = (Vec::new(), 0);
-        for (part, _) in parts {
+        for (part, start) in parts {
             let data = self.read(*part)?;
             bytes += data.len() as u64;
             if bytes > SEGMENT_BYTES_MAX {
                 return Err(PlaybackError::TooLarge("the segment is too large; ask for fewer `fragments`"));
             }
-            fragments.push(parse_fragment(&data).map_err(|error| self.unreadable(error))?);
+            let fragment = parse_fragment(&data).map_err(|error| self.unreadable(error))?;
+            self.footage.check_sight((UnixMicros(*start), UnixMicros(fragment.info.end_us)))?;
+            fragments.push(fragment);
         }
         Ok(fragments)
     }

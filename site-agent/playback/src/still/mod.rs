@@ -5,6 +5,7 @@ mod decoder;
 
 use std::time::Duration;
 
+use access::Sight;
 use archive::ArchiveError;
 use archive::timeline::MisdatedFootage;
 use wire::UnixMicros;
@@ -27,6 +28,9 @@ pub fn require_footage(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<()
 
 /// With the stored time of the picture.
 fn plan(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<(ExportPlan, UnixMicros), PlaybackError> {
+    footage.check_sight((at, at))?;
+    // The frames before it are only decoded.
+    let footage = &StreamFootage { sight: Sight::unlimited(), ..footage.clone() };
     let plan_at = |at: UnixMicros| -> Result<_, ExportError> {
         let range = (at, at + LENGTH);
         let timeline = footage.timeline(range)?;

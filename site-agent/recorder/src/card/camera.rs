@@ -157,7 +157,7 @@ impl Task {
                 let detail = "footage from the camera's card doesn't close this gap".to_owned();
                 Outcome::Failed(Failure { setback: Setback::Final, period: gap.clone(), detail })
             }
-            (Some(inspection), None) => self.attempt(&client, &inspection, &gap).await,
+            (Some(inspection), None) => self.attempt(camera, &client, &inspection, &gap).await,
         };
         self.state.filled = matches!(outcome, Outcome::Filled | Outcome::Interrupted(_)).then(|| gap.clone());
         self.conclude(outcome, camera, gap).await
@@ -217,8 +217,8 @@ impl Task {
             }
             scope.within.start = scope.within.start.max(done_until);
         }
-        let Scope { within, ended_by } = scope;
-        let survey = self.with_ledger(move |ledger| ledger.survey(&within)).await?;
+        let (Scope { within, ended_by }, schedule) = (scope, camera.schedule.clone());
+        let survey = self.with_ledger(move |ledger| ledger.survey(&within, schedule.as_ref())).await?;
         self.state.done_until = Some(survey.done_until);
         if survey.open.is_none() && self.context.is_standby() {
             self.with_ledger(CardLedger::end).await?;
@@ -226,7 +226,13 @@ impl Task {
         Ok(survey.open.filter(|(_, gap_end)| *gap_end <= ended_by).map(|(open, _)| open))
     }
 
-    async fn attempt(&self, client: &CardClient, inspection: &Inspection, gap: &Period) -> Outcome {
+    async fn attempt(
+        &self,
+        camera: &Camera,
+        client: &CardClient,
+        inspection: &Inspection,
+        gap: &Period,
+    ) -> Outcome {
         let age = |period: &Period| inspection.at.since(period.end);
         let nothing =
             |setback, period| Outcome::Failed(Failure { setback, period, detail: NOTHING.to_owned() });
@@ -276,6 +282,7 @@ impl Task {
         if fetched.as_ref().is_err_and(|error| error.kind == CardErrorKind::Faulty) {
             replayed = Replayed::default();
         }
+        camera.schedule.iter().for_each(|schedule| replayed.keep_to(schedule, clock_error));
         let (period, is_cut_short) = (piece.period.clone(), replayed.is_cut_short);
         piece.is_continued |= is_cut_short || fetched.is_err();
         let stored = self.with_ledger(move |ledger| store(ledger, piece, &replayed)).await;

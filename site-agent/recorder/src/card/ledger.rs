@@ -18,6 +18,7 @@ use wire::{LedgerId, OriginKind, SegmentNumber, StreamId, UnixMicros, clock, pro
 use super::context::{CardContext, CardRole};
 use super::place::{Landmark, Placement, Replayed, Run};
 use super::plan::{self, Meaning, Period};
+use crate::settings::Schedule;
 
 /// Pictures so far around a piece are compared with the card's.
 const LANDMARKS_WITHIN: Duration = Duration::from_secs(45);
@@ -75,10 +76,11 @@ impl CardLedger {
         Ok(spans.iter().rfind(|(_, meaning)| *meaning == Meaning::Deleted).map(|(span, _)| span.end))
     }
 
-    pub(super) fn survey(&self, within: &Period) -> Result<Survey> {
+    pub(super) fn survey(&self, within: &Period, schedule: Option<&Schedule>) -> Result<Survey> {
         let gaps = plan::gaps(&self.spans(&(within.start..UnixMicros::MAX))?, within);
         for gap in &gaps.missed {
-            if let Some(open) = plan::first_open(gap, self.given_up(gap)?) {
+            let pauses = schedule.into_iter().flat_map(|schedule| schedule.pauses(gap));
+            if let Some(open) = plan::first_open(gap, pauses.chain(self.given_up(gap)?).collect()) {
                 return Ok(Survey { done_until: open.start, open: Some((open, gap.end)) });
             }
         }

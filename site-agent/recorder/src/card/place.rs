@@ -14,6 +14,7 @@ use media::{AudioTrack, VideoFrame, VideoTrack};
 use wire::UnixMicros;
 
 use super::plan::Period;
+use crate::settings::Schedule;
 
 /// The most that a live frame is assumed to arrive after the camera has stamped it.
 const LATENCY: Duration = Duration::from_millis(500);
@@ -38,6 +39,17 @@ pub(super) struct Replayed {
     pub(super) audio_track: Option<AudioTrack>,
     /// We have ended the replay, though the card had more.
     pub(super) is_cut_short: bool,
+}
+
+impl Replayed {
+    /// Drops what may be from outside the hours.
+    pub(super) fn keep_to(&mut self, schedule: &Schedule, clock_error: Duration) {
+        let margin = clock_error + TOLERANCE;
+        let is_inside =
+            |time: UnixMicros| schedule.contains(time - margin) && schedule.contains(time + margin);
+        self.pictures.retain(|picture| is_inside(picture.time));
+        self.sounds.retain(|sound| is_inside(sound.time));
+    }
 }
 
 pub(super) struct Picture {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use archive::retention::plan::RetentionPolicy;
 
+use super::Schedule;
 use crate::onvif::OnvifClient;
 use crate::source::access::{AllowedAddresses, LoginLimiter};
 use crate::source::stream::{CameraMemory, Knowledge, Stream};
@@ -34,6 +35,8 @@ pub struct Camera {
     pub login_limiter: Arc<LoginLimiter>,
     /// Overrides the archive's retention.
     pub keep: Option<RetentionPolicy>,
+    /// `None`: it is always recorded.
+    pub schedule: Option<Schedule>,
     /// At least one; the first is the main stream.
     pub streams: Vec<Stream>,
 }

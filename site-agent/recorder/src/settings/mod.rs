@@ -3,6 +3,7 @@
 mod camera;
 pub mod defaults;
 pub mod motion_keys;
+mod schedule;
 pub mod sections;
 pub mod standby;
 pub mod standby_config;
@@ -14,5 +15,6 @@ pub use crate::source::stream::{
     StreamFacts, address_of, quirks, uses_tls,
 };
 pub use camera::Camera;
+pub use schedule::Schedule;
 pub use standby::{Drills, StandbySettings, StandbyStream, Tier};
 pub use standby_config::StandbyConfig;

@@ -14,6 +14,7 @@ use service::config::values::{Flag, Integer, Number, Secret, Text};
 use wire::id::check_slug;
 use wire::{ReplicationMode, StreamId};
 
+use super::Schedule;
 use super::camera::Camera;
 use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
 use super::motion_keys::motion_settings;
@@ -41,6 +42,7 @@ pub struct CameraSection {
     pub onvif: Option<Text>,
     pub onvif_events: Option<Flag>,
     pub card: Option<Flag>,
+    pub hours: Option<Text>,
     pub event_before_s: Option<Integer>,
     pub event_after_s: Option<Integer>,
     pub event_kinds: Option<Vec<Text>>,
@@ -175,6 +177,12 @@ fn camera(
     if onvif_events && section.onvif.is_none() {
         check.problem(&format!("{path}.onvif_events"), NEEDS_ONVIF);
     }
+    // The caller puts the site's zone in.
+    let read_hours = |text: &str| Schedule::read(text, jiff::tz::TimeZone::UTC);
+    let schedule = section
+        .hours
+        .as_ref()
+        .and_then(|hours| check.parsed(&format!("{path}.hours"), &hours.0, read_hours)?);
     let card = check.flag(section.card, section.onvif.is_some() && !single_session);
     if card && section.onvif.is_none() {
         check.problem(&format!("{path}.card"), NEEDS_ONVIF);
@@ -202,6 +210,7 @@ fn camera(
         onvif,
         onvif_events,
         card,
+        schedule,
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         keep,

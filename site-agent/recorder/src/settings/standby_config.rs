@@ -16,11 +16,11 @@ use wire::camera_tls::Fingerprint;
 use wire::id::check_slug;
 use wire::{ReplicationMode, SiteId, StreamId, proto};
 
-use super::Camera;
 use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
 use super::standby::{Drills, StandbySettings, StandbyStream, Tier};
 use super::standby_modules;
 use super::urls::{onvif_url, rtsp_url};
+use super::{Camera, Schedule};
 use crate::onvif::OnvifClient;
 use crate::source::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter};
 use crate::source::stream::quirks::Transport;
@@ -184,6 +184,13 @@ fn camera_to_proto(camera: &Camera, wanted: StandbyStream) -> proto::CameraConfi
         onvif_events: camera.onvif_events,
         // A card has the main stream's picture, which a standby for the sub-stream must not get.
         card: camera.card && has_main,
+        hours: camera.schedule.as_ref().map(|schedule| schedule.text.clone()).unwrap_or_default(),
+        time_zone: camera
+            .schedule
+            .as_ref()
+            .and_then(|schedule| schedule.zone.iana_name())
+            .unwrap_or_default()
+            .to_owned(),
         modules: camera.analysis.modules.clone(),
         motion: camera.analysis.motion.as_ref().map(standby_modules::motion_to_proto),
         modules_stay: camera.has_modules() && camera.modules_stay(),
@@ -257,9 +264,22 @@ fn camera(config: &proto::CameraConfiguration) -> Result<Camera, String> {
         onvif_events: config.onvif_events,
         addresses: AllowedAddresses::none(),
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Standby)),
+        schedule: schedule(config),
         keep: None, // the hub's archive has its own retention
         streams,
     })
+}
+
+/// A machine that can't follow the hours records always.
+fn schedule(config: &proto::CameraConfiguration) -> Option<Schedule> {
+    let hours = Some(&config.hours).filter(|hours| !hours.is_empty())?;
+    let zone = jiff::tz::TimeZone::get(&config.time_zone)
+        .map_err(|_| "has a time zone that this machine doesn't know (package tzdata)".to_owned());
+    let read = zone.and_then(|zone| Schedule::read(hours, zone));
+    read.inspect_err(|why| {
+        tracing::warn!(camera = config.id, why, "can't follow the camera's hours of recording")
+    })
+    .ok()?
 }
 
 fn stream(camera: &str, config: &proto::StreamConfiguration) -> Result<Stream, String> {

@@ -47,6 +47,7 @@ pub(crate) fn camera(server: &CameraServer, password: &str) -> Camera {
         addresses: AllowedAddresses::Any,
         login_limiter: task.login_limiter,
         keep: None,
+        schedule: None,
         streams: vec![task.stream],
     }
 }

@@ -24,6 +24,7 @@ const SOON: Duration = Duration::from_secs(20);
 fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraSessionOptions {
     let password = password.map(Secret::new);
     CameraSessionOptions {
+        schedule: None,
         stream: Stream {
             id: StreamId::new(name, "main").expect("a stream"),
             url: server.url(name),

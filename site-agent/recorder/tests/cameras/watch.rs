@@ -112,6 +112,7 @@ pub(crate) fn task(url: url::Url) -> CameraSessionOptions {
         onvif_events: false,
         is_main: true,
         is_trial: false,
+        schedule: None,
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         seed: 1,

@@ -53,7 +53,8 @@ pub(crate) struct Change {
 /// Who is told about a change: the same callers that may read the thing itself.
 pub(crate) enum Audience {
     Everybody,
-    Viewers(SiteId),
+    /// With the camera that it is about.
+    Viewers(SiteId, Option<String>),
     SiteAdministrators(SiteId),
     ViewersOfAllSites,
     Exporter(ExportOwner),
@@ -121,7 +122,7 @@ impl Audience {
     fn of(topic: &str, value: &Value) -> Self {
         match (topic, value["site"].as_str().and_then(|site| SiteId::new(site).ok())) {
             ("site" | "camera" | "problem" | "hold" | "fetch" | "drill" | "authority", Some(site)) => {
-                Self::Viewers(site)
+                Self::Viewers(site, value["camera"].as_str().map(str::to_owned))
             }
             ("camera_settings", Some(site)) => Self::SiteAdministrators(site),
             ("export", Some(_)) => {
@@ -137,7 +138,8 @@ impl Audience {
         match self {
             Self::Everybody => true,
             Self::SiteAdministrators(site) => caller.may(Right::Administer, site),
-            Self::Viewers(site) => caller.may(Right::View, site),
+            Self::Viewers(site, None) => caller.may(Right::View, site),
+            Self::Viewers(site, Some(camera)) => caller.may_at_camera(Right::View, site, camera),
             Self::ViewersOfAllSites => caller.has_right_globally(Right::View),
             Self::Exporter(owner) => owner.admits(caller),
             Self::Administrators => caller.has_right_globally(Right::Administer),

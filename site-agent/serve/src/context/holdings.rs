@@ -36,7 +36,10 @@ impl ApiState {
 
     /// Of all streams that the caller may see.
     pub(crate) fn holdings(&self, caller: &Caller) -> BTreeMap<(SiteId, StreamId), FootageSummary> {
-        let seen = self.known().into_iter().filter(|(site, _)| caller.may(Right::View, site));
+        let seen = self
+            .known()
+            .into_iter()
+            .filter(|(site, stream)| caller.may_at_camera(Right::View, site, stream.camera()));
         let mut all: BTreeMap<_, FootageSummary> = seen.map(|key| (key, FootageSummary::default())).collect();
         let of_ledgers = self.served.archive.map_ledgers(|ledger, record| {
             Some(((record.site().ok()?, ledger.stream.clone()), FootageSummary::of(record)))

@@ -1,5 +1,6 @@
 //! Timelines, with what the daemon knows in addition to the archive.
 
+use access::Sight;
 use archive::Result;
 use archive::coverage::Viewpoint;
 use archive::others::{OtherArchives, OwnStream};
@@ -35,7 +36,12 @@ impl ApiState {
         SiteFootage { runs: SiteRunIndex::of(&self.served.archive, site), others: self.other_archives(site) }
     }
 
-    pub(crate) fn footage<'a>(&'a self, site: &'a SiteId, stream: &'a StreamId) -> StreamFootage<'a> {
+    pub(crate) fn footage<'a>(
+        &'a self,
+        site: &'a SiteId,
+        stream: &'a StreamId,
+        sight: Sight,
+    ) -> StreamFootage<'a> {
         let info = self.served.cameras.stream_info(site, stream);
         let context = self.present(site, stream, info.as_ref(), wire::clock::wall());
         let others = self.other_archives(site);
@@ -46,6 +52,7 @@ impl ApiState {
             site,
             stream,
             context,
+            sight,
         }
     }
 
@@ -60,7 +67,7 @@ impl ApiState {
         stream: &StreamId,
         range: (UnixMicros, UnixMicros),
     ) -> Result<Timeline> {
-        self.footage(site, stream).timeline(range)
+        self.footage(site, stream, Sight::unlimited()).timeline(range)
     }
 
     /// Like [`Self::timeline`], without single segments, and fast for any range.

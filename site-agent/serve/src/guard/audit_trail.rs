@@ -3,23 +3,24 @@
 //! A caller who exceeds their quota of records is refused, so nothing happens without a record.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use access::{Caller, Right};
-use audit::{AuditLog, Outcome, Record};
+use audit::{AuditLog, Outcome, Record, View};
 use axum::RequestExt;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use parking_lot::Mutex;
+use wire::UnixMicros;
 use wire::shares::for_same_caller;
 use wire::text::excerpt;
 use wire::token_bucket::TokenBucket;
 
 use crate::guard::audit_quota::{Activity, AuditQuotas};
-use crate::guard::audit_views::RecentViews;
+use crate::guard::audit_views::{RecentViews, ViewKey};
 use crate::guard::relayed::AuditedByOtherNode;
 use crate::http::audit_details::AuditDetails;
 use crate::http::client::RemoteClient;
@@ -36,12 +37,18 @@ const PLAY_FROM_LINK: &str = "/api/v1/links/{secret}/videos/{name}";
 const STRANGERS_BURST: u32 = 100;
 const STRANGERS_INTERVAL: Duration = Duration::from_secs(60);
 
+/// A playback has ended once its player has fetched no segment for this long.
+const PLAYBACK_IDLE: Duration = Duration::from_secs(15);
+const SEGMENT_GAP_MAX: Duration = Duration::from_secs(1);
+
 /// Records requests.
 pub(crate) struct Auditor {
     log: Option<AuditLog>,
     /// Names of operations by method and path.
     operations: BTreeMap<String, String>,
     views: Mutex<RecentViews>,
+    /// With the time of their last segment.
+    playbacks: Mutex<BTreeMap<ViewKey, (View, Instant)>>,
     quotas: Mutex<AuditQuotas>,
     strangers: Mutex<TokenBucket>,
 }
@@ -90,10 +97,12 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
     // Anonymous clients could fill the log.
     let Some(who) = note.who.or_else(|| Some(caller.as_ref()?.name().to_owned())) else { return response };
     let is_refused = record.outcome == Outcome::Refused;
-    if !is_change && !is_event && note.footage.is_none() && !is_refused {
+    let is_playlist = record.action == "play" && record.outcome == Outcome::Done;
+    if !is_change && !is_event && note.footage.is_none() && !is_refused && !is_playlist {
         return response;
     }
     (record.who, record.detail, record.footage_us) = (who, note.detail, note.footage);
+    record.parts = note.parts;
     record.site = record.site.or(note.site.map(|site| site.to_string()));
     record.camera = record.camera.or(note.camera);
     if record.outcome != Outcome::Done {
@@ -108,6 +117,9 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
     if is_refused && path.as_str().starts_with(LINKS) {
         auditor.record_stranger(record).await;
         return response;
+    }
+    if let (Some(caller), Some(piece), "getSegment") = (&caller, record.footage_us, record.action.as_str()) {
+        return auditor.record_segment(caller, record, piece).await.map(|()| response).into_response();
     }
     let admitted = match (is_change, &caller, record.outcome) {
         (false, ..) => auditor.admit_view(caller.as_ref(), &mut record).await,
@@ -149,7 +161,14 @@ impl Auditor {
     pub(crate) fn new(log: Option<AuditLog>, operations: BTreeMap<String, String>) -> Self {
         let strangers =
             Mutex::new(TokenBucket::full(wire::clock::now(), STRANGERS_BURST, STRANGERS_INTERVAL));
-        Self { log, operations, views: Mutex::default(), quotas: Mutex::default(), strangers }
+        Self {
+            log,
+            operations,
+            views: Mutex::default(),
+            playbacks: Mutex::default(),
+            quotas: Mutex::default(),
+            strangers,
+        }
     }
 
     /// Must be called before a request is handled: unlike footage, a change can't be withheld afterwards.
@@ -159,15 +178,72 @@ impl Auditor {
         }
         Ok(())
     }
-
-    /// Records that a camera is watched, or that this was refused. Without footage, the view is live. After an error it
-    /// must not be shown.
-    pub(crate) async fn record_view(&self, caller: &Caller, mut record: Record) -> Result<(), ApiError> {
+    /// Records that a view was refused.
+    pub(crate) async fn record_refusal(&self, caller: &Caller, mut record: Record) -> Result<(), ApiError> {
         if let Some(log) = &self.log
             && self.admit_view(Some(caller), &mut record).await?
         {
-            let now = wire::clock::wall();
-            record.footage_us = record.footage_us.or((record.outcome == Outcome::Done).then_some((now, now)));
+            log.append(record).await;
+        }
+        Ok(())
+    }
+
+    /// After an error the piece must not be delivered.
+    pub(crate) async fn record_piece(
+        &self,
+        caller: &Caller,
+        view: &mut View,
+        piece: (UnixMicros, UnixMicros),
+    ) -> Result<(), ApiError> {
+        self.write_due(caller, self.due(caller, view, piece)).await
+    }
+
+    pub(crate) fn end_view(&self, view: &mut View) {
+        if let Some((log, record)) = self.log.as_ref().zip(view.end()) {
+            log.append_later(record);
+        }
+    }
+
+    async fn record_segment(
+        self: &Arc<Self>,
+        caller: &Caller,
+        record: Record,
+        piece: (UnixMicros, UnixMicros),
+    ) -> Result<(), ApiError> {
+        let due = {
+            let (mut playbacks, now) = (self.playbacks.lock(), wire::clock::now());
+            let (view, fetched) = playbacks.entry(ViewKey::new(&record)).or_insert_with_key(|key| {
+                tokio::spawn(Self::end_when_idle(Arc::downgrade(self), key.clone()));
+                (View::new(record, SEGMENT_GAP_MAX), now)
+            });
+            *fetched = now;
+            self.due(caller, view, piece)
+        };
+        self.write_due(caller, due).await
+    }
+
+    async fn end_when_idle(auditor: Weak<Self>, key: ViewKey) -> Option<()> {
+        let mut idle = Duration::ZERO;
+        while idle < PLAYBACK_IDLE {
+            tokio::time::sleep(PLAYBACK_IDLE - idle).await;
+            idle = auditor.upgrade()?.playbacks.lock().get(&key)?.1.elapsed();
+        }
+        let auditor = auditor.upgrade()?;
+        auditor.end_view(&mut auditor.playbacks.lock().remove(&key)?.0);
+        Some(())
+    }
+
+    /// `None` if the caller's quota is used up. The view is then as before.
+    fn due(&self, caller: &Caller, view: &mut View, piece: (UnixMicros, UnixMicros)) -> Option<Vec<Record>> {
+        let is_free = view.allows(piece) || self.log.is_none() || !has_quota(caller);
+        (is_free || self.quotas.lock().try_take(caller.name(), Activity::Viewing, wire::clock::now()))
+            .then(|| view.deliver(piece, || wire::clock::seed() as u32))
+    }
+
+    async fn write_due(&self, caller: &Caller, due: Option<Vec<Record>>) -> Result<(), ApiError> {
+        let Some(log) = &self.log else { return Ok(()) };
+        let Some(records) = due else { return Err(self.over_quota(log, caller.name()).await) };
+        for record in records {
             log.append(record).await;
         }
         Ok(())
@@ -198,12 +274,17 @@ impl Auditor {
         Ok(true)
     }
 
-    /// Takes one record from a quota. Refusals share one record, like the requests of one view.
+    /// Takes one record from a quota.
     async fn charge(&self, who: &str, activity: Activity) -> Result<(), ApiError> {
         let Some(log) = &self.log else { return Ok(()) };
         if self.quotas.lock().try_take(who, activity, wire::clock::now()) {
             return Ok(());
         }
+        Err(self.over_quota(log, who).await)
+    }
+
+    /// Refusals share one record, like the requests of one view.
+    async fn over_quota(&self, log: &AuditLog, who: &str) -> ApiError {
         let detail = format!(
             "{who} has sent too many requests that the audit log must record; slow down to one a second"
         );
@@ -214,6 +295,12 @@ impl Auditor {
             self.views.lock().insert(&mut record, now);
             log.append(record).await;
         }
-        Err(refusal)
+        refusal
+    }
+}
+
+impl Drop for Auditor {
+    fn drop(&mut self) {
+        self.playbacks.lock().values_mut().for_each(|(view, _)| self.end_view(view));
     }
 }

@@ -13,8 +13,8 @@ const VIEWS_MAX: usize = 10_000;
 const MINUTE_US: i64 = 60_000_000;
 
 /// Who saw which camera in which way.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct ViewKey {
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ViewKey {
     who: String,
     from: Option<IpAddr>,
     action: String,
@@ -26,17 +26,9 @@ struct ViewKey {
 }
 
 impl ViewKey {
-    fn new(record: &Record, action: &str) -> Self {
-        let Record { who, from, site, camera, detail, outcome, .. } = record.clone();
-        Self {
-            who,
-            from,
-            action: action.to_owned(),
-            site,
-            camera,
-            detail,
-            is_refused: outcome == Outcome::Refused,
-        }
+    pub(crate) fn new(record: &Record) -> Self {
+        let Record { who, from, action, site, camera, detail, outcome, .. } = record.clone();
+        Self { who, from, action, site, camera, detail, is_refused: outcome == Outcome::Refused }
     }
 }
 
@@ -51,25 +43,14 @@ pub(crate) struct RecentViews(BTreeMap<ViewKey, RecordedView>);
 impl RecentViews {
     pub(crate) fn covers(&self, record: &Record, now: UnixMicros) -> bool {
         let (from, to) = record.footage_us.unwrap_or_default();
-        let recorded = |action| {
-            let view = self.0.get(&ViewKey::new(record, action))?;
-            (now.since(view.at) < SAME_VIEW).then_some(view.footage)
-        };
-        let is_within = |action| recorded(action).is_some_and(|(start, end)| start <= from && to <= end);
-        is_within(record.action.as_str())
-            || match record.action.as_str() {
-                // A playlist may end "now". Segments beyond its recorded range get records of their own.
-                "play" => recorded("play").is_some_and(|(start, _)| start == from),
-                "getSegment" => is_within("play"),
-                _ => false,
-            }
+        self.0.get(&ViewKey::new(record)).is_some_and(|view| {
+            now.since(view.at) < SAME_VIEW && view.footage.0 <= from && to <= view.footage.1
+        })
     }
 
-    /// Stills and segments are fetched by the dozen, so their records are widened to whole minutes.
+    /// Stills are fetched by the dozen, so their records are widened to whole minutes.
     pub(crate) fn insert(&mut self, record: &mut Record, now: UnixMicros) {
-        if let ("getStill" | "getSegment", Some((from, to))) =
-            (record.action.as_str(), &mut record.footage_us)
-        {
+        if let ("getStill", Some((from, to))) = (record.action.as_str(), &mut record.footage_us) {
             from.0 = from.0.saturating_sub(from.0.rem_euclid(MINUTE_US));
             to.0 = to.0.saturating_add(MINUTE_US - to.0.rem_euclid(MINUTE_US));
         }
@@ -80,7 +61,7 @@ impl RecentViews {
             self.0.clear();
         }
         let view = RecordedView { footage: record.footage_us.unwrap_or_default(), at: now };
-        self.0.insert(ViewKey::new(record, &record.action), view);
+        self.0.insert(ViewKey::new(record), view);
     }
 }
 
@@ -92,13 +73,8 @@ mod tests {
     fn an_audit_record_covers_only_repeated_views_of_the_same_footage() {
         let (mut views, now) = (RecentViews::default(), UnixMicros(0));
         for (action, detail, from_s, to_s, is_new) in [
-            ("play", "", 100, 200, true),
-            ("play", "", 100, 300, false),
-            ("play", "", 150, 160, false),
-            ("play", "", 50, 200, true),
-            ("getSegment", "", 110, 120, false),
-            ("getSegment", "", 195, 205, true),
-            ("getSegment", "", 205, 209, false),
+            ("play", "the playlist", 0, 0, true),
+            ("play", "the playlist", 0, 0, false),
             ("getStill", "", 70, 70, true),
             ("getStill", "", 61, 61, false),
             ("getStill", "", 121, 121, true),

@@ -103,6 +103,12 @@ pub(crate) async fn require(
         }
         Err(refusal) => refusal.into_response(),
     };
+    // A browser's cache would go on showing what its user may no longer see.
+    if let Some(caching) =
+        response.headers_mut().get_mut(header::CACHE_CONTROL).filter(|_| caller.is_limited())
+    {
+        *caching = header::HeaderValue::from_static("no-store");
+    }
     response.extensions_mut().insert(caller); // for the audit log
     response
 }
@@ -136,8 +142,10 @@ async fn permit(
         };
     }
     let (right, reach) = rights.of(request.method().as_str(), path.as_str());
-    let site = parameters.iter().find(|(name, _)| *name == "site").map(|(_, site)| site.to_owned());
-    let need = Need { right, reach, site: site.unwrap_or_default() };
+    let parameter =
+        |wanted| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value.to_owned());
+    let need =
+        Need { right, reach, site: parameter("site").unwrap_or_default(), camera: parameter("camera") };
     need.check(caller)?;
     Ok((request.method().is_safe() && !SELF_CHECKING_ROUTES.contains(&path.as_str())).then_some(need))
 }
@@ -146,8 +154,9 @@ async fn permit(
 struct Need {
     right: Right,
     reach: Reach,
-    /// As it is in the path.
+    /// As they are in the path.
     site: String,
+    camera: Option<String>,
 }
 
 impl Need {
@@ -162,9 +171,14 @@ impl Need {
             Reach::AnySite => (caller.has_right_at_any_site(right), "any site".to_owned()),
             Reach::AllSites => (caller.has_right_globally(right), "all sites".to_owned()),
         };
-        match may {
-            true => Ok(()),
-            false => Err(forbidden(caller, &format!("{} {place}", right.verb()))),
+        if !may {
+            return Err(forbidden(caller, &format!("{} {place}", right.verb())));
+        }
+        match self.camera.as_ref().zip(SiteId::new(site).ok()) {
+            Some((camera, site)) if !caller.may_at_camera(right, &site, camera) => {
+                Err(forbidden(caller, &format!("{} camera {site}/{camera}", right.verb())))
+            }
+            _ => Ok(()),
         }
     }
 }

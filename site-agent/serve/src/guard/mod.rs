@@ -7,5 +7,6 @@ pub(crate) mod auth;
 pub(crate) mod relayed;
 pub(crate) mod revocation;
 pub(crate) mod rights;
+pub(crate) mod sight;
 pub(crate) mod sign_in;
 pub(crate) mod token;

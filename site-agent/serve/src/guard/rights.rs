@@ -12,7 +12,8 @@ use utoipa::openapi::path::{HttpMethod, Operation, PathItem, Paths};
 use utoipa_axum::router::UtoipaMethodRouter;
 use wire::{SiteId, UnixMicros};
 
-const RIGHTS: [Right; 5] = [Right::View, Right::Export, Right::PostEvents, Right::Operate, Right::Administer];
+const RIGHTS: [Right; 6] =
+    [Right::View, Right::Export, Right::PostEvents, Right::Operate, Right::Administer, Right::Audit];
 const UNLISTED: &str = "x-unlisted";
 
 /// Where the caller needs the right.

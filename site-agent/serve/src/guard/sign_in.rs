@@ -19,6 +19,7 @@ pub(crate) async fn get_session(Extension(caller): Extension<Caller>) -> Json<Wh
         name: caller.name().to_owned(),
         grants: caller.grants().to_vec(),
         must_enrol: caller.must_enrol(),
+        approval_required_for: caller.has_approvers().then(|| caller.approval_required()),
     })
 }
 

@@ -14,6 +14,8 @@ pub struct AuditDetails {
     pub detail: String,
     /// The footage in the response. Live pictures begin and end at the same time.
     pub footage: Option<(UnixMicros, UnixMicros)>,
+    /// Its cameras and their times, if it has several.
+    pub parts: Vec<(String, (UnixMicros, UnixMicros))>,
 }
 
 impl AuditDetails {

@@ -144,6 +144,7 @@ impl From<PlaybackError> for ApiError {
             PlaybackError::NothingRecorded(_) => ErrorKind::NothingRecorded,
             PlaybackError::TooLarge(_) => ErrorKind::TooLarge,
             PlaybackError::ViewerLimit(_) => ErrorKind::TooManyRequests,
+            PlaybackError::OutOfSight(_) => ErrorKind::Forbidden,
             PlaybackError::Busy(_) => ErrorKind::Busy,
             PlaybackError::Archive(error) => return error.into(),
             PlaybackError::Export(error) => return error.into(),

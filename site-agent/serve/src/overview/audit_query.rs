@@ -1,9 +1,12 @@
 //! Reads the audit log.
 
+use std::time::Duration;
+
+use access::{Caller, Right};
 use api::audit::{AuditOutcome, AuditRecord, AuditRecords, RecordId};
 use audit::{Cursor, Filter, MatchedRecord, Outcome};
-use axum::Json;
 use axum::extract::{Query, State};
+use axum::{Extension, Json};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -34,6 +37,14 @@ pub(crate) struct AuditFilter {
     #[serde(default)]
     #[param(value_type = Option<bool>)]
     without_stills: Flag,
+    /// The id of a camera.
+    camera: Option<String>,
+    /// Only those who have got footage of this time, with the latest record of each view.
+    #[param(value_type = Option<String>)]
+    footage_from: Option<TimeParam>,
+    /// By default a second after `footage_from`.
+    #[param(value_type = Option<String>)]
+    footage_to: Option<TimeParam>,
 }
 
 /// Who did what, and saw which footage: the newest first
@@ -46,6 +57,7 @@ pub(crate) struct AuditFilter {
 )]
 pub(crate) async fn list_audit_records(
     State(shared): App,
+    Extension(caller): Extension<Caller>,
     Query(filter): Query<AuditFilter>,
     Query(page): Query<PageQuery>,
 ) -> Result<Json<AuditRecords>, ApiError> {
@@ -53,7 +65,13 @@ pub(crate) async fn list_audit_records(
     let invalid = || ApiError::invalid("cursor", "use the `next` value of a previous response");
     let before = page.cursor.as_deref().filter(|cursor| !cursor.is_empty());
     let before = before.map(|cursor| Cursor::decode(cursor).ok_or_else(invalid)).transpose()?;
-    let filter = Filter {
+    let footage = filter
+        .footage_from
+        .map(|from| (from.0, filter.footage_to.map_or(from.0 + Duration::from_secs(1), |to| to.0)));
+    if footage.map_or(filter.footage_to.is_some(), |(from, to)| from >= to) {
+        return Err(ApiError::invalid("footage_from", "it must be earlier than `footage_to`"));
+    }
+    let mut filter = Filter {
         from: filter.from.map(|from| from.0),
         to: filter.to.map(|to| to.0),
         who: filter.who,
@@ -61,14 +79,31 @@ pub(crate) async fn list_audit_records(
         action: filter.action,
         outcome: filter.outcome,
         without_stills: filter.without_stills.0,
+        camera: filter.camera,
+        footage,
+        within: None,
     };
     blocking(&shared, move |shared| {
         let Some(log) = &shared.audit else {
             return Err(ApiError::not_found("this daemon has no audit log"));
         };
+        // A partner's log also has the records of the other site.
+        let is_whole = caller.has_right_globally(Right::Audit)
+            && shared.served.cameras.partner_sites().iter().all(|site| caller.may(Right::Audit, site));
+        if !is_whole {
+            let sites = shared
+                .known()
+                .into_iter()
+                .map(|(site, _)| site)
+                .chain(shared.served.cameras.site_statuses().into_keys());
+            filter.within = Some(
+                sites.filter(|site| caller.may(Right::Audit, site)).map(|site| site.to_string()).collect(),
+            );
+        }
         let page = log.search(&filter, before.as_ref(), limit).map_err(ApiError::internal)?;
         Ok(Json(AuditRecords {
             records: page.records.into_iter().map(shown).collect(),
+            by_footage: filter.camera.is_some() || filter.footage.is_some(),
             next: page.next.map(|next| next.encode()),
             broken: page.broken.into_iter().map(|(log, number)| RecordId { log, number }).collect(),
         }))
@@ -93,5 +128,9 @@ fn shown(MatchedRecord { log, number, record }: MatchedRecord) -> AuditRecord {
         footage_from_us: record.footage_us.map(|(from, _)| from),
         footage_to_us: record.footage_us.map(|(_, to)| to),
         detail: record.detail,
+        view: record.view,
+        open: record.open,
+        happened_us: record.reported.as_ref().map(|reported| reported.at_us),
+        reported_by: record.reported.map(|reported| reported.by),
     }
 }

@@ -86,7 +86,7 @@ fn compare(shared: &ApiState, mut topics: Vec<WatchedTopic>) -> Vec<WatchedTopic
 }
 
 fn exports(shared: &ApiState) -> ById {
-    shared.all_exports().into_iter().map(|job| (job.id.clone(), json!(job))).collect()
+    shared.all_exports().into_iter().map(|job| (job.id.clone(), json!(job.without_events()))).collect()
 }
 
 fn sites(shared: &ApiState) -> ById {

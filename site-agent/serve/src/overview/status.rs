@@ -98,6 +98,17 @@ async fn with_status<T: Serialize>(
                 restrict_at_partner(agent, &caller, &shared.served.cameras.partner_sites())
             }
         }
+        // That a camera is covered or turned is one of its events.
+        let is_known = |problem: &Problem| match (problem.site.as_ref().map(SiteId::new), &problem.camera) {
+            (Some(Ok(site)), Some(camera)) if caller.is_limited() => {
+                caller.may_at_camera(Right::View, &site, camera)
+            }
+            _ => true,
+        };
+        match &mut status {
+            Status::Hub(hub) => hub.problems.retain(is_known),
+            Status::Site(agent) => agent.problems.retain(is_known),
+        }
         // Serialized here, since a thousand sites would block the async runtime.
         let body = serde_json::to_vec(&answer(status)?).map_err(ApiError::internal)?;
         Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())

@@ -95,13 +95,13 @@ fn select(shared: &ApiState, caller: &Caller, cameras: &str) -> Result<Vec<(Site
         let unknown = || ApiError::new(ErrorKind::UnknownCamera, format!("{name} is unknown"));
         let (site, camera) = name.split_once('/').ok_or_else(unknown)?;
         if let (Ok(site), Ok(main)) = (SiteId::new(site), StreamId::new(camera, "main"))
-            && caller.may(Right::View, &site)
+            && caller.may_at_camera(Right::View, &site, camera)
             && shared.is_configured(&site, &main)
         {
             return Ok((site, main));
         }
         let streams = known.iter().filter(|(at, stream)| at.as_str() == site && stream.camera() == camera);
-        let seen = streams.filter(|(site, _)| caller.may(Right::View, site));
+        let seen = streams.filter(|(site, _)| caller.may_at_camera(Right::View, site, camera));
         seen.min_by_key(|(_, stream)| stream.stream() != "main").cloned().ok_or_else(unknown)
     };
     names.iter().map(main).collect()

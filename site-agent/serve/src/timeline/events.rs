@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use access::Caller;
 use api::footage::{Body, Event, Events, Period, rfc3339};
 use archive::others::EventQuery;
-use axum::Json;
 use axum::extract::{Path, Query, State};
+use axum::{Extension, Json};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
@@ -16,6 +17,7 @@ use wire::{OriginId, Seq, UnixMicros, proto};
 
 use crate::context::app::{App, blocking};
 use crate::context::params::{Range, StreamQuery, resolve_stream};
+use crate::guard::sight;
 use crate::http::error::ApiError;
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
@@ -40,12 +42,14 @@ pub(crate) struct Kind {
 )]
 pub(crate) async fn list_events(
     State(shared): App,
+    Extension(caller): Extension<Caller>,
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(range): Query<Range>,
     Query(Kind { kind }): Query<Kind>,
 ) -> Result<Json<Events>, ApiError> {
     let range = range.check(wire::clock::wall(), RANGE_MAX)?;
+    let range = sight::of_part(&caller, (&site, &camera), range)?.parts_of(range).next().unwrap_or(range);
     blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
         let query = EventQuery { stream, range, kind, limit: EVENTS_MAX + 1 };

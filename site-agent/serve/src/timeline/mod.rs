@@ -3,6 +3,7 @@
 pub(crate) mod bars;
 pub(crate) mod coverage;
 pub(crate) mod events;
+mod events_in_sight;
 pub(crate) mod gaps;
 mod sources;
 pub(crate) mod strips;

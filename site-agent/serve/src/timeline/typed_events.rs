@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use access::{Caller, Right};
-use api::events::{Area, CONDITIONS_MAX, Condition, EventMarks, EventPage, check_kind};
+use api::events::{Area, CONDITIONS_MAX, CameraMarks, Condition, EventMarks, EventPage, check_kind};
 use api::footage::Period;
-use archive::others::{self, OtherArchives};
+use archive::others::OtherArchives;
 use archive::{EventOrder, EventSearch, MarkSearch};
 use axum::extract::{Path, Query, RawQuery, State};
 use axum::{Extension, Json};
@@ -19,6 +19,7 @@ use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{Flag, Range};
 use crate::guard::auth::forbidden;
 use crate::http::error::{ApiError, ErrorKind};
+use crate::timeline::events_in_sight;
 
 const RANGE_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 const LIMIT_DEFAULT: usize = 100;
@@ -121,7 +122,7 @@ pub(crate) async fn search_events(
     }
     blocking(&shared, move |shared| {
         let sites = select(shared, &named, &search.cameras, |site| caller.may(Right::View, site))?;
-        let found = others::search_events(&shared.served.archive, &sites, &search)?;
+        let found = events_in_sight::search(shared, &caller, &sites, &search)?;
         Ok(Json(EventPage {
             range: Period::new(search.from, search.to),
             events: found.events,
@@ -145,6 +146,7 @@ pub(crate) async fn search_events(
 )]
 pub(crate) async fn get_event_marks(
     State(shared): App,
+    Extension(caller): Extension<Caller>,
     Path(site): Path<String>,
     Query(range): Query<Range>,
     Query(filter): Query<EventFilter>,
@@ -161,10 +163,15 @@ pub(crate) async fn get_event_marks(
         step_ms.map_or(length / STEPS_DEFAULT, Duration::from_millis).clamp(length / STEPS_MAX, length);
     blocking(&shared, move |shared| {
         let mut sites = select(shared, std::slice::from_ref(&site), &events.cameras, |_| true)?;
-        let others = sites.remove(&site).unwrap_or_default();
+        let (others, from) = (sites.remove(&site).unwrap_or_default(), events.from);
         let found =
             others.event_marks(&shared.served.archive, &site, &MarkSearch { events, step, with_amounts })?;
-        Ok(Json(EventMarks { range, cameras: found.cameras, elsewhere: found.elsewhere }))
+        let in_sight = |all: CameraMarks| {
+            let sight = caller.sight(Right::View, &site, &all.camera, wire::clock::wall())?;
+            events_in_sight::marks(all, &sight, from, step)
+        };
+        let cameras = found.cameras.into_iter().filter_map(in_sight).collect();
+        Ok(Json(EventMarks { range, cameras, elsewhere: found.elsewhere }))
     })
     .await
 }

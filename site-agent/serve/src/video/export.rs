@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use access::Caller;
+use access::{Caller, Right};
 use api::status::human;
 use archive::coverage::totals;
 use axum::Extension;
@@ -18,6 +18,8 @@ use wire::UnixMicros;
 
 use crate::context::app::{App, blocking};
 use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};
+use crate::guard::auth::Identity;
+use crate::guard::{revocation, sight};
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::stream;
@@ -56,7 +58,7 @@ pub(crate) struct Options {
 )]
 pub(crate) async fn export(
     State(shared): App,
-    Extension(caller): Extension<Caller>,
+    (Extension(caller), Extension(identity)): (Extension<Caller>, Extension<Identity>),
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(range): Query<Range>,
@@ -65,10 +67,17 @@ pub(crate) async fn export(
     let range = range.check(wire::clock::wall(), RANGE_MAX)?;
     let choice = options.recorder.as_deref().map(str::parse::<RecorderChoice>).transpose();
     let choice = choice.map_err(|error| ApiError::invalid("recorder", error))?;
+    let sight = sight::of_whole(&caller, Right::Export, (&site, &camera), range)?;
+    let (asked_site, asked_camera) = (site.clone(), camera.clone());
+    // The start of the last minutes leaves them while the file is sent.
+    let may_go_on = move |caller: Caller| {
+        let sight = sight::sight(&caller, Right::Export, (&asked_site, &asked_camera));
+        sight.is_ok_and(|sight| sight.parts_of(range).next().is_some())
+    };
     let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     let plan = blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
-        plan(&shared.footage(&site, &stream), range, choice.as_ref(), &options)
+        plan(&shared.footage(&site, &stream, sight), range, choice.as_ref(), &options)
     })
     .await?;
     let note = AuditDetails::of_footage(plan.from, plan.to);
@@ -76,7 +85,7 @@ pub(crate) async fn export(
     let export = Export::begin(&shared.served.archive, shared.served.tails.clone(), plan);
     let author = ExportAuthor { user: Some(caller.name().to_owned()), case: None };
     *response.body_mut() = stream::body(slot, export.by(author));
-    Ok(response)
+    Ok(revocation::only_while(response, move || identity.caller().is_some_and(&may_go_on)))
 }
 
 fn plan(

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use access::{Caller, Right, Sight};
 use api::footage::NewStill;
 use axum::extract::{Path, Query, State};
 use axum::http::{StatusCode, header};
@@ -14,6 +15,7 @@ use utoipa::IntoParams;
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{StreamQuery, TimeParam, resolve_stream};
+use crate::guard::sight;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::ApiError;
 use crate::http::work_queue::WorkQueue;
@@ -51,23 +53,29 @@ pub(crate) struct StillQuery {
 )]
 pub(crate) async fn get_still(
     State(shared): App,
+    Extension(caller): Extension<Caller>,
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(query): Query<StillQuery>,
 ) -> Result<Response, ApiError> {
     let width = query.width.unwrap_or(WIDTH).clamp(16, WIDTH_MAX) / 2 * 2;
     let at = query.at.as_ref().map_or(wire::clock::wall() - LIVE_DELAY, |at| at.0);
+    let sight = match query.at {
+        Some(_) => sight::of_whole(&caller, Right::View, (&site, &camera), (at, at))?,
+        // The latest picture counts as live.
+        None => sight::sight(&caller, Right::View, (&site, &camera)).map(|_| Sight::unlimited())?,
+    };
     let (site, stream) =
         blocking(&shared, move |shared| resolve_stream(shared, &site, &camera, &stream)).await?;
     let key = (site, stream, at, width);
     let picture = match shared.stills.cached(&key) {
         Some(picture) => {
             // The footage may have expired since.
-            blocking(&shared, move |shared| Ok(require_footage(&shared.footage(&key.0, &key.1), at)?))
+            blocking(&shared, move |shared| Ok(require_footage(&shared.footage(&key.0, &key.1, sight), at)?))
                 .await?;
             picture
         }
-        None => make(&shared, key).await?,
+        None => make(&shared, key, sight).await?,
     };
     let caching = if query.at.is_some() { "private, max-age=3600" } else { "no-store" };
     let headers = [(header::CONTENT_TYPE, "image/jpeg"), (header::CACHE_CONTROL, caching)];
@@ -90,6 +98,7 @@ pub(crate) async fn get_still(
 )]
 pub(crate) async fn save_still(
     State(shared): App,
+    Extension(caller): Extension<Caller>,
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Json(new): Json<NewStill>,
@@ -99,19 +108,21 @@ pub(crate) async fn save_still(
     if !new.at_us.is_plausible() {
         return Err(ApiError::invalid("at_us", "it must be Unix time in microseconds"));
     }
+    let sight =
+        sight::of_whole(&caller, Right::Export, (site.as_str(), stream.camera()), (new.at_us, new.at_us))?;
     let note = Extension(AuditDetails::of_footage(new.at_us, new.at_us));
     if new.has_picture {
         return Ok((StatusCode::NO_CONTENT, note).into_response());
     }
-    let picture = make(&shared, (site, stream, new.at_us, FULL_WIDTH)).await?;
+    let picture = make(&shared, (site, stream, new.at_us, FULL_WIDTH), sight).await?;
     Ok(([(header::CONTENT_TYPE, "image/jpeg")], note, picture).into_response())
 }
 
-async fn make(shared: &std::sync::Arc<ApiState>, key: PictureKey) -> Result<Bytes, ApiError> {
+async fn make(shared: &std::sync::Arc<ApiState>, key: PictureKey, sight: Sight) -> Result<Bytes, ApiError> {
     let _turn = shared.still_queue.turn().await?;
     let (site, stream, at, width) = key.clone();
     let (footage, skip) =
-        blocking(shared, move |shared| Ok(read(&shared.footage(&site, &stream), at)?)).await?;
+        blocking(shared, move |shared| Ok(read(&shared.footage(&site, &stream, sight), at)?)).await?;
     let picture = decode(footage, skip, width).await?;
     shared.stills.keep(key, picture.clone());
     Ok(picture)

@@ -29,6 +29,7 @@ macro_rules! check_script {
             include_str!("../../verifier/findings.js"),
             include_str!("../../verifier/proof.js"),
             include_str!("../../verifier/compat.js"),
+            include_str!("../../verifier/masked.js"),
             include_str!("../../verifier/verify.js"),
             include_str!("../../verifier/wording.js"),
         )

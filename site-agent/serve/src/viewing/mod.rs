@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use audit::{Outcome, Record};
 
-pub use self::admission::Replay;
 use self::admission::{Admission, RTSP};
+pub use self::admission::{Replay, Watch};
 pub use self::viewer::Viewer;
 use crate::context::app::ApiState;
 use crate::context::rtsp_state::RtspState;
@@ -20,7 +20,7 @@ use crate::guard::audit_trail::Auditor;
 use crate::guard::auth::{Authenticator, Identity};
 use crate::http::error::{ApiError, ErrorKind};
 
-/// What the RTSP server needs of a daemon. Its feeds check no rights: a [`Viewer`] has to be admitted first.
+/// What the RTSP server needs of a daemon. Its live feeds are shared, and check no rights: a [`Viewer`] has to be admitted first.
 #[derive(Clone)]
 pub struct Viewing {
     pub(crate) shared: Arc<ApiState>,

@@ -9,7 +9,7 @@ use playback::feed::recorded::{Progress, RecordedFeed};
 use tokio::sync::mpsc;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use super::Viewing;
+use super::Viewer;
 use crate::context::app::{ApiState, blocking};
 use crate::http::error::{ApiError, ErrorKind};
 
@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// With the segment that it has read last, this is all that a feed keeps in memory.
 const QUEUED_ITEMS_MAX: usize = 64;
 
-impl Viewing {
+impl Viewer {
     /// Returns when the first frame is there. Without an end, the feed follows the growing recording. It reads only as
     /// fast as it is emptied, and stops when the receiver is dropped.
     pub async fn recorded(
@@ -31,8 +31,12 @@ impl Viewing {
         if to.is_some_and(|to| to <= from) {
             return Err(ApiError::invalid("from", "it must be earlier than `to`"));
         }
+        let sight = self.admission.sight(&site, stream.camera())?;
+        let seen = sight.parts_of((from, to.unwrap_or(UnixMicros::MAX))).next();
+        let from =
+            seen.ok_or_else(|| ApiError::new(ErrorKind::Forbidden, "nothing of this range may be seen"))?.0;
         let feed = Mutex::new(RecordedFeed::new(from, to));
-        let reader = Arc::new(Reader { shared: self.shared.clone(), site, stream, feed });
+        let reader = Arc::new(Reader { viewer: self.clone(), site, stream, feed });
         let first = reader.next().await?;
         let (sender, receiver) = mpsc::channel(QUEUED_ITEMS_MAX);
         tokio::spawn(async move {
@@ -46,7 +50,7 @@ impl Viewing {
 }
 
 struct Reader {
-    shared: Arc<ApiState>,
+    viewer: Viewer,
     site: SiteId,
     stream: StreamId,
     feed: Mutex<RecordedFeed>,
@@ -58,10 +62,11 @@ impl Reader {
         loop {
             let reader = self.clone();
             let advance = move |shared: &ApiState| {
-                let footage = shared.footage(&reader.site, &reader.stream);
+                let sight = reader.viewer.admission.sight(&reader.site, reader.stream.camera())?;
+                let footage = shared.footage(&reader.site, &reader.stream, sight);
                 Ok(reader.feed.lock().advance(&footage, wire::clock::wall())?)
             };
-            match blocking(&self.shared, advance).await? {
+            match blocking(&self.viewer.shared, advance).await? {
                 Progress::Items(items) if items.is_empty() => {}
                 Progress::Items(items) => return Ok(items),
                 Progress::Waiting => tokio::time::sleep(POLL_INTERVAL).await,

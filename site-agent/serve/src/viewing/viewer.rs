@@ -5,7 +5,7 @@ use std::sync::Arc;
 use access::Caller;
 use wire::{SiteId, StreamId};
 
-use super::admission::{Admission, Replay};
+use super::admission::{Admission, Replay, Watch};
 use crate::context::app::{ApiState, blocking};
 use crate::context::params::{StreamQuery, resolve_stream};
 use crate::http::error::{ApiError, ErrorKind};
@@ -13,8 +13,8 @@ use crate::http::error::{ApiError, ErrorKind};
 /// Its rights are looked up anew at each call.
 #[derive(Clone)]
 pub struct Viewer {
-    shared: Arc<ApiState>,
-    admission: Admission,
+    pub(super) shared: Arc<ApiState>,
+    pub(super) admission: Admission,
     name: Arc<str>,
 }
 
@@ -33,7 +33,7 @@ impl Viewer {
         self.admission.accept_plain_text().await
     }
 
-    /// The stream that a URL names: without a name `main`, or else the camera's first. Only who may view the site learns
+    /// The stream that a URL names: without a name `main`, or else the camera's first. Only who may view the camera learns
     /// whether it exists. A refusal is recorded.
     pub async fn find(
         &self,
@@ -43,9 +43,7 @@ impl Viewer {
     ) -> Result<(SiteId, StreamId), ApiError> {
         let id = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         wire::id::check_slug(camera).map_err(|error| ApiError::invalid("camera", error))?;
-        if !self.admission.may_view(&id) {
-            self.admission.check(&id, camera).await?;
-        }
+        self.admission.check(&id, camera, None).await?;
         let (camera, query) = (camera.to_owned(), StreamQuery { stream: stream.map(str::to_owned) });
         blocking(&self.shared, move |shared| match resolve_stream(shared, id.as_str(), &camera, &query) {
             Err(error) if error.kind() == ErrorKind::UnknownCamera && query.stream.is_none() => {
@@ -56,14 +54,14 @@ impl Viewer {
         .await
     }
 
-    /// Checks the right to a stream from [`Self::find`], and records the view. `None`: live.
+    /// Checks the right to a stream from [`Self::find`]. `None`: live.
     pub async fn admit(
         &self,
         site: &SiteId,
         stream: &StreamId,
         replay: Option<Replay>,
-    ) -> Result<(), ApiError> {
-        self.admission.check_view(site, stream.camera(), replay).await
+    ) -> Result<Watch, ApiError> {
+        self.admission.check(site, stream.camera(), replay).await
     }
 
     /// Admits again every few seconds, and returns why that has failed.

@@ -18,11 +18,7 @@ struct Viewers;
 impl Authenticator for Viewers {
     fn caller(&self, credentials: &Credentials) -> Option<Caller> {
         let Credentials::Token(name) = credentials else { return None };
-        Some(Caller::new(
-            name,
-            &[Grant { role: Role::Viewer, scope: Scope::All, export: false }],
-            Arc::default(),
-        ))
+        Some(Caller::new(name, &[Grant::new(Role::Viewer, Scope::All, false)], Arc::default()))
     }
 }
 

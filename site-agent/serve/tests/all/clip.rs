@@ -59,6 +59,8 @@ fn made_once(arguments: &[&str]) -> String {
 pub(crate) struct Clip {
     video: VideoTrack,
     pictures: Vec<(bool, Bytes)>,
+    /// The place in which each is shown.
+    shown: Vec<i64>,
 }
 
 /// A clip in H.264.
@@ -75,6 +77,11 @@ pub(crate) fn h265() -> &'static Clip {
 
 impl Clip {
     fn make(codec: VideoCodec) -> Self {
+        Self::of(codec, &format!("testsrc=size=192x128:rate=25:duration={SECONDS}"), (192, 128), 0)
+    }
+
+    /// `source` is a graph of ffmpeg's filters.
+    pub(crate) fn of(codec: VideoCodec, source: &str, (width, height): (u16, u16), b_frames: u8) -> Self {
         let (encoder, option, filter, format, tag, rfc6381) = match codec {
             VideoCodec::H264 => {
                 ("libx264", "-x264-params", "h264_mp4toannexb", "h264", "avc1", "avc1.64000d")
@@ -84,17 +91,25 @@ impl Clip {
                 ("libx265", "-x265-params", "hevc_mp4toannexb", "hevc", "hvc1", "hvc1.1.6.L60.90")
             }
         };
-        let source = format!("testsrc=size=192x128:rate=25:duration={SECONDS}");
+
         let encode = ["-c:v", encoder, "-preset", "ultrafast", "-pix_fmt", "yuv420p", "-tag:v", tag];
-        let parameters = [option, "aud=1:keyint=25:scenecut=0:open-gop=0:bframes=0"];
+        let parameters = [option, &format!("aud=1:keyint=25:scenecut=0:open-gop=0:bframes={b_frames}")];
         let mp4 =
-            made_once(&[&["-f", "lavfi", "-i", &source], &encode[..], &parameters, &["-f", "mp4"]].concat());
+            made_once(&[&["-f", "lavfi", "-i", source], &encode[..], &parameters, &["-f", "mp4"]].concat());
         let raw = made_once(&["-i", &mp4, "-c", "copy", "-bsf:v", filter, "-f", format]);
+        let shown = match b_frames {
+            0 => (0..SECONDS * 25).collect(),
+            _ => run("ffprobe", &["-show_entries", "packet=pts_time", "-of", "csv=p=0", &mp4])
+                .lines()
+                .map(|time| (time.parse::<f64>().unwrap() * 25.0).round() as i64)
+                .collect::<Vec<_>>(),
+        };
+        assert_eq!(shown.is_sorted(), b_frames == 0);
         let sample_entry = sample_entry(&std::fs::read(mp4).unwrap());
         let pictures = pictures(codec, &std::fs::read(raw).unwrap());
         assert_eq!(pictures.len() as i64, SECONDS * 25);
-        let video = VideoTrack { codec, sample_entry, rfc6381: rfc6381.into(), width: 192, height: 128 };
-        Self { video, pictures }
+        let video = VideoTrack { codec, sample_entry, rfc6381: rfc6381.into(), width, height };
+        Self { video, pictures, shown }
     }
 
     /// Sends everything through a new connection that begins at `start`.
@@ -118,7 +133,7 @@ impl Clip {
             let arrival = ArrivalTime { wall, boot_us: u64::try_from(wall.0).unwrap() };
             let late = if index % 25 == 3 { take.fourth_late_90k } else { 0 };
             outputs.extend(segmenter.video(VideoFrame {
-                pts_90k: index * 3600 + late,
+                pts_90k: self.shown[index as usize] * 3600 + late,
                 rtp: 0,
                 key: *key,
                 data: data.clone(),

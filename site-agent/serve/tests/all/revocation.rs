@@ -64,7 +64,7 @@ async fn begin(server: &Server, path: &str) -> TcpStream {
 async fn downloads_break_off_with_their_token_right_or_link() {
     let (scene, grants) = (Scene::empty().await, Arc::new(Grants::default()));
     store_case(&scene);
-    let administrator = Grant { role: Role::Administrator, scope: Scope::All, export: true };
+    let administrator = Grant::new(Role::Administrator, Scope::All, true);
     grants
         .0
         .lock()

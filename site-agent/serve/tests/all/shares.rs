@@ -19,7 +19,7 @@ struct Operators;
 impl Authenticator for Operators {
     fn caller(&self, credentials: &Credentials) -> Option<Caller> {
         let Credentials::Token(name) = credentials else { return None };
-        let grant = Grant { role: Role::Operator, scope: Scope::All, export: true };
+        let grant = Grant::new(Role::Operator, Scope::All, true);
         Some(Caller::new(name, &[grant], Arc::default()))
     }
 }

@@ -24,7 +24,7 @@ async fn order(server: &Server, case: Value) -> String {
     serde_json::from_value::<CreatedExport>(created).unwrap().export.unwrap().id
 }
 
-async fn finished(server: &Server, id: &str) -> Job {
+pub(crate) async fn finished(server: &Server, id: &str) -> Job {
     loop {
         let job: Job =
             serde_json::from_value(server.get(&format!("/api/v1/exports/{id}")).await.json()).unwrap();

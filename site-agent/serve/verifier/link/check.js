@@ -34,6 +34,7 @@ function summarize(results) {
   if (checked.length < results.length) {
     return notice("unknown", `${some(results.length - checked.length)} could not be checked`, "The reason is given below its video.");
   }
+  if (count("masked") > 0) return showVerdict(checked.find(({ report }) => report.masked), "h3");
   if (count("unsigned") > 0) {
     return notice("unsigned", `${all} intact, but not all footage is signed`, "Nothing proves who recorded the unsigned footage.", remarks);
   }

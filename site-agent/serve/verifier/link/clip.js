@@ -128,7 +128,8 @@ const times = JSON.parse(this.figure.dataset.times);
   async saveStill() {
     const { video, shownUs } = this;
     ensure(video.videoWidth && video.readyState >= video.HAVE_CURRENT_DATA, "there is no picture yet");
-    const copy = this.figure.querySelector(".mark") ? " (viewing copy)" : "";
+    const mark = this.figure.querySelector(".mark");
+    const copy = mark ? ` (${"masked" in mark.dataset ? "masked" : "viewing"} copy)` : "";
     const time = this.hasTimes ? caseTime(shownUs) : `${video.currentTime.toFixed(2)} s into the video`;
     const lines = [`${document.querySelector("main").dataset.site}, ${this.section.dataset.name}${copy}`, time];
     const still = await stillWithBand(video, lines);

@@ -10,6 +10,7 @@ use super::{await_log, fails_with, invite, run, start};
 #[test]
 fn a_token_works_once_only_for_its_site_and_until_it_expires() {
     play(&[], &STANDBY, |scene| {
+        scene.rig.hubs[0].change(|text| text.replace("#site_keep_days_min = 7", "site_keep_days_min = 3"))?;
         scene.rig.start_hub()?;
         let [own, other] = ["own", "other"].map(|name| scene.file(name).join("site.toml"));
         let late = invite(scene, "add shop-3 --for 1s")?;
@@ -18,6 +19,7 @@ fn a_token_works_once_only_for_its_site_and_until_it_expires() {
         fails_with(run(&format!("{head}.{}", "A".repeat(43)), &own), "the token wasn't sent")?;
         fails_with(run(&line.replace("site-agent", "dc-hub"), &other), "use it with `site-agent join`")?;
         run(&line, &own)?;
+        ensure!(std::fs::read_to_string(&own)?.contains("\nkeep_days_min = 3\n"), "it lacks the hub's floor");
         fails_with(run(&line, &other), "already used")?;
 
         let key = std::fs::read(own.with_file_name("site-key.pem"))?;

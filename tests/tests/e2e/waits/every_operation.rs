@@ -23,7 +23,7 @@ const READING: &str = "getAbout listAuditRecords getAuthority getAuthorityFile d
     getOwnIdentity listSilences listSites listCameraRevisions listCameraSettings getCoverage diagnoseCamera listEvents export \
     play watchLive getMulticastFile getSegment getSegmentHeader getStill getEventMarks listSiteHolds getLabels getBacklog \
     playFromCaseLink getSiteScrub getSiteSettings explainSite getStatus storeStatus listVerifications listTokens listUsers \
-    listAlertChannels listUpdates getUpdate getReview";
+    listAlertChannels listUpdates getUpdate getReview listApprovals";
 
 struct Sweep<'a> {
     thief: &'a Client,
@@ -143,6 +143,10 @@ fn evidence(sweep: &mut Sweep, stage: &Stage) -> anyhow::Result<()> {
     let (nothing, range) = (&Value::Null, json!({ "from_us": stage.from, "to_us": stage.to }));
     let mut case = range.clone();
     (case["cameras"], case["case"]) = (json!(["till-1"]), json!({ "number": "7", "reason": "burglary" }));
+    let mut masked = case.clone();
+    masked["masking"] =
+        json!({ "mode": "hide", "masks": [{ "moments": [{ "at_us": stage.from, "edges": [0, 0, 1, 1] }] }] });
+    sweep.does("createMaskedCopy", &masked);
     let case = sweep.does("createExport", &case);
     sweep.name("id", &case["export"]["id"]);
     let link = json!({ "recipient": "police", "until_us": wall() + Duration::from_secs(3600) });
@@ -227,6 +231,11 @@ fn accounts(sweep: &mut Sweep) {
     sweep.refuses("offerSecondFactor", nothing, "with a token");
     let factor = json!({ "password": password, "secret": "", "code": "" });
     sweep.refuses("enrolSecondFactor", &factor, "with a token");
+    let request = json!({ "site": "shop-1", "cameras": ["till-1"], "from_us": 1, "to_us": 2, "reason": "-", "lasts_s": 1 });
+    sweep.refuses("askForApproval", &request, "only people");
+    sweep.refuses("approve", nothing, "only people");
+    sweep.refuses("endApproval", nothing, "request");
+    sweep.refuses("confirmApprover", nothing, "as root");
     sweep.does("removeUser", nothing);
     sweep.does("createToken", &json!({ "name": "second", "days": 1, "grants": grants }));
     sweep.does("createAdminLink", nothing);

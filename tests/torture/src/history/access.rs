@@ -1,20 +1,22 @@
 //! People come, set up second factors and are dismissed. What was closed to them must stay closed.
 
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::Context;
 use serde_json::{Value, json};
-use testbed::rig::Daemon;
+use testbed::rig::{Daemon, eventually};
 use ureq::http::Method;
 
 use super::answers::Answer;
-use super::model::{DAY, Rule};
+use super::model::{DAY, Rule, SECOND};
 use super::people::{Door, Person};
 use super::play::{Player, now};
-use super::stage::Lines;
+use super::stage::{CAMERA, Lines};
 use crate::ask::{self, Reply};
 
 const PASSWORD: &str = "correct horse battery";
+const APPROVER: &str = "officer";
 const OWN_FACTOR: &str = "/api/v1/session/second-factor";
 
 fn text(value: &Value) -> anyhow::Result<String> {
@@ -24,6 +26,24 @@ fn text(value: &Value) -> anyhow::Result<String> {
 fn sign_in(node: &Daemon, user: &str, code: Option<&str>) -> anyhow::Result<(Reply, Option<String>)> {
     let body = json!({ "user": user, "password": PASSWORD, "code": code });
     ask::send_as("", node, Method::POST, "/api/v1/sign-in", &body)
+}
+
+fn session(node: &Daemon, user: &str) -> anyhow::Result<String> {
+    let (reply, session) = sign_in(node, user, None)?;
+    session.with_context(|| reply.to_string())
+}
+
+/// Returns its session. It is appointed every time, since restores and new disks undo that.
+fn appoint_approver(node: &Daemon) -> anyhow::Result<String> {
+    node.change(|text| text.replace("#approvers = []", &format!("approvers = [\"{APPROVER}\"]")))?;
+    node.signal("HUP")?;
+    let account =
+        json!({ "user": APPROVER, "password": PASSWORD, "grants": [{ "role": "auditor", "scope": "all" }] });
+    let _ = node.post("/users", &account); // it may exist
+    eventually("the node has named its approver", Duration::from_secs(3), || {
+        node.holdfast(&format!("approval confirm {APPROVER}"))
+    })?;
+    session(node, APPROVER)
 }
 
 impl<N: Lines> Player<N> {
@@ -64,8 +84,7 @@ impl<N: Lines> Player<N> {
     pub(super) fn enrol(&mut self, via: usize) -> anyhow::Result<()> {
         let user = self.take_person(via)?.name;
         let node = &self.stage.hubs[via];
-        let (reply, session) = sign_in(node, &user, None)?;
-        let session = session.with_context(|| reply.to_string())?;
+        let session = session(node, &user)?;
         let secret = text(&ask::post_as(&session, node, OWN_FACTOR, &json!({}))?["secret"])?;
         let app = Command::new("oathtool").args(["--totp", "--base32", &secret]).output();
         let code = String::from_utf8(app.context("start oathtool: run ops/setup.sh --tests")?.stdout)?;
@@ -79,6 +98,33 @@ impl<N: Lines> Player<N> {
         Ok(())
     }
 
+    pub(super) fn approve(&mut self, via: usize) -> anyhow::Result<()> {
+        let user = self.take_person(via)?.name;
+        let (node, site, (from_us, to_us)) =
+            (&self.stage.hubs[via], &self.stage.sites[0].name, (now() - DAY, now()));
+        let path =
+            format!("/api/v1/sites/{site}/cameras/{CAMERA}/hls.m3u8?from={}&to={to_us}", to_us - 60 * SECOND);
+        let door = |token: &str| (Door::Footage { token: token.to_owned(), path: path.clone() }, now());
+        let token =
+            text(&node.holdfast(&format!("token add {user}-door --role viewer --cameras door-*"))?["token"])?;
+        self.people.closed.push(door(&token));
+
+        let grants = json!([{ "role": "viewer", "scope": "all", "limits": { "last_minutes": 0 } }]);
+        node.ask(|client| client.put(&format!("/users/{user}/grants"), &grants))?;
+        let (approver, asking) = (appoint_approver(node)?, session(node, &user)?);
+        self.people.closed.push(door(&approver));
+        let request = json!({ "site": site, "cameras": [CAMERA], "from_us": from_us, "to_us": to_us, "reason": "theft", "lasts_s": 3600 });
+        let request = format!(
+            "/api/v1/approvals/{}",
+            text(&ask::post_as(&asking, node, "/api/v1/approvals", &request)?["id"])?
+        );
+        ask::post_as(&approver, self.node_after(via), &format!("{request}/approve"), &json!({}))?;
+        ask::open_as(&asking, self.node_after(via), &path)?.succeeded()?;
+        ask::send_as(&approver, node, Method::DELETE, &request, &json!({}))?.0.succeeded()?;
+        self.people.closed.push(door(&asking));
+        Ok(())
+    }
+
     /// Only once the faults have ended: a node that is cut off learns of a removal when it is back.
     pub(super) fn closed_doors(&self, node: usize) -> Answer {
         let node = &self.stage.hubs[node];
@@ -86,6 +132,7 @@ impl<N: Lines> Player<N> {
             let open = |token: &str, path: &str| ask::open_as(token, node, path).and_then(ask::Opened::read);
             let tried = match door {
                 Door::Token(token) => open(token, "/api/v1/sites"),
+                Door::Footage { token, path } => open(token, path),
                 Door::Link(link) => open("", &format!("{link}/files/all.zip")),
                 Door::SignIn { user, code } => sign_in(node, user, code.as_deref()).map(|(reply, _)| reply),
             };

@@ -80,6 +80,7 @@ impl<N: Lines> Player<N> {
             Operation::Admit => self.admit(via)?,
             Operation::Dismiss => self.dismiss(via)?,
             Operation::Enrol => self.enrol(via)?,
+            Operation::Approve => self.approve(via)?,
             Operation::Fetch { site } => {
                 let Period { from, to } = latest(site)?;
                 node.post(

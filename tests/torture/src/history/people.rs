@@ -16,7 +16,15 @@ pub(super) struct Person {
 pub(super) enum Door {
     Token(String),
     Link(String),
-    SignIn { user: String, code: Option<String> },
+    /// A token or a session, and the address of footage that it doesn't show.
+    Footage {
+        token: String,
+        path: String,
+    },
+    SignIn {
+        user: String,
+        code: Option<String>,
+    },
 }
 
 #[derive(Default)]

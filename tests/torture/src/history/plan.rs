@@ -120,6 +120,9 @@ pub(super) enum Operation {
     Dismiss,
     /// Such a person sets up a second factor, and uses a recovery code at the next node.
     Enrol,
+    /// Such a person is limited to live pictures, and gets an approval at the next node, which is then ended. It also gets
+    /// a token for other cameras.
+    Approve,
     Fetch {
         site: usize,
     },

@@ -47,7 +47,7 @@ impl Operation {
         let (site, node) = (chance.random_range(0..SITES), chance.random_range(0..layout.nodes));
         let of_several = |operation| (layout.nodes > 1).then_some(operation);
         let copies = *[Copies::Hub, Copies::Site, Copies::Both].choose(chance)?;
-        match chance.random_range(0..77) {
+        match chance.random_range(0..81) {
             0..6 => Some(Self::Hold { site }),
             6..9 => Some(Self::Dismiss),
             9..12 => Some(Self::Release { site }),
@@ -71,7 +71,8 @@ impl Operation {
             67..69 => Some(Self::RollOut { site }),
             69..71 => layout.waits.then_some(Self::Cancel),
             71..75 => Some(Self::Snapshot(Machine::random(layout, chance))),
-            _ => Some(Self::Backup),
+            75..77 => Some(Self::Backup),
+            _ => Some(Self::Approve),
         }
     }
 }
@@ -93,6 +94,7 @@ impl What {
                 Operation::Admit
                     | Operation::Dismiss
                     | Operation::Enrol
+                    | Operation::Approve
                     | Operation::RollOut { .. }
                     | Operation::NewDisk { .. }
                     | Operation::Replace { .. }
@@ -155,7 +157,8 @@ impl Draft {
             self.add(soon_s, Operation::Hold { site: chance.random_range(0..SITES) }, chance);
             self.add(
                 soon_s,
-                if chance.random_bool(0.7) { Operation::Dismiss } else { Operation::Enrol },
+                [Operation::Dismiss, Operation::Dismiss, Operation::Enrol, Operation::Approve]
+                    [chance.random_range(0..4)],
                 chance,
             );
         }

@@ -105,6 +105,7 @@ const fn rule(operation: &'static str, outage: InOutage) -> Rule {
 const RULES: &[Rule] = &[
     rule("/about", Unchanged).without(&["now_us"]),
     rule("/alerts/channels", Changed),
+    rule("/approvals", Unchanged),
     rule("/audit", Unchanged).with("to={to}"),
     rule("/authority", Unchanged),
     rule("/ca", Unchanged),

@@ -48,6 +48,9 @@ pub struct Whoami {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     pub must_enrol: bool,
+    /// Absent unless the hub has approvers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approval_required_for: Option<access::ApprovalRequired>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -56,6 +56,11 @@ pub struct FleetSite {
     pub camera_networks: Option<Vec<String>>,
 }
 
+impl FleetProfile {
+    /// While a profile without labels has this name, a site that joins without a plan gets its profiles at once.
+    pub const EVERYWHERE: &str = "retention-everywhere";
+}
+
 impl FleetSite {
     /// The label that has a site's name for people.
     pub const NAME: &str = "name";

@@ -1,9 +1,13 @@
 //! Exports that go on by themselves. A daemon also stores each [`Job`] in this form.
 
+use std::collections::BTreeMap;
+
+use access::Sight;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
+use super::Masking;
 use super::bars::{BarSpan, SourcePeriod};
 use super::cases::{Case, CaseCopies, CaseLink, ExportHold};
 use super::clips::{CaseStill, Clip, ClipEvents, StillFile, StillMoment};
@@ -166,6 +170,13 @@ pub struct Job {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub stills: Vec<CaseStill>,
+    /// The times that its maker could export, of each camera for which that wasn't all. It has no frame outside them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false, value_type = Object)]
+    pub sights: BTreeMap<String, Sight>,
+    /// It is a masked copy, and has no other video. Its check says `unsigned`, since no recorder has signed those pictures.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub masking: Option<Masking>,
 }
 
 /// What one video of an export is made of: a clip, or a camera with the export's range.
@@ -193,6 +204,25 @@ impl Job {
             Some(JobPart { stream, range: (clip.from_us, clip.to_us), clip: Some(index), note: &clip.note })
         });
         cameras.map(move |stream| JobPart { stream, range, clip: None, note: "" }).chain(clips)
+    }
+
+    /// The camera and the times of each video and still.
+    pub fn footage(&self) -> Vec<(String, (UnixMicros, UnixMicros))> {
+        let stills = self
+            .stills
+            .iter()
+            .map(|CaseStill { moment, .. }| (moment.camera.clone(), (moment.at_us, moment.at_us)));
+        self.parts().map(|part| (part.stream.camera().to_owned(), part.range)).chain(stills).collect()
+    }
+
+    pub fn sight(&self, camera: &str) -> Sight {
+        self.sights.get(camera).cloned().unwrap_or_else(Sight::unlimited)
+    }
+
+    #[must_use]
+    pub fn without_events(mut self) -> Self {
+        self.files.iter_mut().for_each(|file| file.events = None);
+        self
     }
 
     /// As it was asked for.

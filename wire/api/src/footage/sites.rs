@@ -75,6 +75,9 @@ pub struct CameraCounts {
     pub by_standby: usize,
     pub not_recorded: usize,
     pub unknown: usize,
+    /// Outside their hours of recording.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_scheduled: Option<usize>,
 }
 
 /// Replication, storage and standby of a site. What isn't known is null.
@@ -124,6 +127,15 @@ impl SiteFigures {
 }
 
 impl CameraCounts {
+    /// For a site that is well, although it doesn't record all cameras.
+    pub fn describe_hours(&self) -> Option<String> {
+        let (paused, total) = (self.not_scheduled?, self.total);
+        Some(match total - paused {
+            0 => "Outside the hours of recording".to_owned(),
+            recorded => format!("Recording {recorded} of {total} cameras, as scheduled"),
+        })
+    }
+
     /// The state of a site with these cameras. `is_connected`: to the hub.
     pub fn state(&self, is_connected: bool) -> SiteState {
         match self {
@@ -147,7 +159,8 @@ mod tests {
     fn the_worst_camera_determines_the_site_state() {
         let state = |by_site, by_standby, not_recorded, unknown, is_connected| {
             let total = by_site + by_standby + not_recorded + unknown;
-            CameraCounts { total, by_site, by_standby, not_recorded, unknown }.state(is_connected)
+            CameraCounts { total, by_site, by_standby, not_recorded, unknown, not_scheduled: None }
+                .state(is_connected)
         };
         assert_eq!(state(2, 0, 0, 0, true), SiteState::Recording);
         assert_eq!(state(2, 0, 0, 0, false), SiteState::RecordingOffline);

@@ -58,6 +58,9 @@ pub struct JoinResponse {
     /// For a hub node: the hub's `vault.shorten_after_s`.
     #[serde(default)]
     pub shorten_after_s: u64,
+    /// The `vault.site_keep_days_min` of the node that answers.
+    #[serde(default)]
+    pub site_keep_days_min: Option<f64>,
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]

@@ -62,7 +62,9 @@ impl PairFacts<'_> {
         let listed = self.report.and_then(|report| report.cameras.iter().find(|camera| camera.id == id));
         let recorder = listed.and_then(|camera| camera.recorder.as_ref());
         let left_out = self.report.and_then(|report| report.left_out.iter().find(|camera| camera.id == id));
-        let is_recorded = recorder.is_some_and(|recorder| recorder.state() == RecordingState::Recording);
+        let is_recorded = recorder.is_some_and(|recorder| {
+            matches!(recorder.state(), RecordingState::Recording | RecordingState::NotScheduled)
+        });
         let (at_site, at_partner) =
             (self.at_site.get(id).copied().flatten(), self.report.map(|_| is_recorded));
         let state = match (left_out.map(|camera| camera.cause()), at_site, at_partner) {

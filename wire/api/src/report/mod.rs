@@ -26,6 +26,9 @@ pub struct RecordingReport {
     pub revoked: Vec<SiteId>,
     /// A node didn't answer, so only the last drill of each site and kind is sure to be listed.
     pub drills_incomplete: bool,
+    /// As it is now, whatever the period.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_longer: Vec<crate::status::KeptLonger>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

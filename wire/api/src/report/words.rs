@@ -33,14 +33,14 @@ impl RecordingReport {
         }
     }
 
-    /// What the report can't tell.
+    /// What the report can't tell, and where footage stays too long.
     pub fn caveats(&self) -> Vec<String> {
         let revoked: Vec<_> = self.revoked.iter().map(ToString::to_string).collect();
         let caveats = [
             (!revoked.is_empty()).then(|| format!("Revoked, and not checked: {}.", names(&revoked, "site"))),
             self.drills_incomplete.then(|| "Drills may be missing: a hub node doesn't answer.".to_owned()),
         ];
-        caveats.into_iter().flatten().collect()
+        caveats.into_iter().flatten().chain(crate::status::KeptLonger::sentences(&self.kept_longer)).collect()
     }
 }
 

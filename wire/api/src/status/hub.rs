@@ -109,6 +109,9 @@ pub struct HubStatus {
     /// The hub's settings that sites delay or refuse. Only sites that have any.
     #[serde(default)]
     pub unapplied_settings: BTreeMap<String, Vec<SettingException>>,
+    /// It is no problem, since no footage is at risk.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_longer: Vec<super::KeptLonger>,
     /// Until they are cancelled, or a later update includes the site that failed.
     #[serde(default)]
     pub stopped_updates: Vec<StoppedUpdate>,
@@ -308,6 +311,9 @@ pub struct SiteOutlook {
     /// Only a hub says it.
     #[serde(default)]
     pub updates: Option<crate::updates::UpdateReadiness>,
+    /// Likewise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention: Option<super::AppliedRetention>,
 }
 
 /// Where a site serves its API and web interface.

@@ -443,7 +443,7 @@ impl ProblemKind {
             ),
             Self::RetentionShortens => (
                 Warning,
-                "The site then deletes its older footage.",
+                "The site then deletes its older footage, or records less.",
                 "If nobody of yours asked for this, run `holdfast fleet rollback` and read the audit log.",
             ),
             Self::SettingsNotApplied => (

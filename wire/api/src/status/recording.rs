@@ -50,8 +50,13 @@ pub enum CurrentRecorder<'a> {
     Site,
     Standby(&'a str),
     Nobody,
+    /// It is outside its hours of recording.
+    NotScheduled,
     Unknown,
 }
+
+/// The state of a stream outside its hours of recording, and the cause of its camera.
+pub const NOT_SCHEDULED: &str = "not_scheduled";
 
 /// Causes of a camera not being recorded that lie with the site's recorder.
 const OF_RECORDER: [&str; 6] = ["no_contact", "host_down", "stopped", "revoked", "disk_full", "disk_failed"];
@@ -59,11 +64,16 @@ const OF_RECORDER: [&str; 6] = ["no_contact", "host_down", "stopped", "revoked",
 impl SiteRecording {
     /// The site's own recorder records a camera, or would if the camera let it.
     pub fn recorder_works(&self) -> bool {
-        self.cameras.iter().any(|camera| camera.recorder() == CurrentRecorder::Site || camera.is_at_fault())
+        self.cameras.iter().any(|camera| (camera.is_well() && !self.recorder_down) || camera.is_at_fault())
     }
 }
 
 impl CameraRecording {
+    /// The site's own recorder records it, or nobody is to.
+    pub fn is_well(&self) -> bool {
+        matches!(self.recorder(), CurrentRecorder::Site | CurrentRecorder::NotScheduled)
+    }
+
     /// Nobody records it, and the cause doesn't lie with the site's recorder.
     pub fn is_at_fault(&self) -> bool {
         self.recorder() == CurrentRecorder::Nobody
@@ -76,6 +86,7 @@ impl CameraRecording {
                 CurrentRecorder::Standby(self.host.as_deref().unwrap_or("?"))
             }
             (Some(true), _) => CurrentRecorder::Site,
+            (Some(false), _) if self.cause.as_deref() == Some(NOT_SCHEDULED) => CurrentRecorder::NotScheduled,
             (Some(false), _) => CurrentRecorder::Nobody,
             (None, _) => CurrentRecorder::Unknown,
         }

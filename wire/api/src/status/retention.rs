@@ -69,3 +69,62 @@ impl fmt::Display for Limit {
         }
     }
 }
+
+/// For how long a site's machine really keeps footage, by its own word.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct AppliedRetention {
+    /// Its `fleet.keep_days_min`.
+    pub floor_s: u64,
+    /// After which a shorter limit from the hub applies.
+    pub delay_s: u64,
+    pub limits: Vec<AppliedLimit>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct AppliedLimit {
+    /// The machine's own, or one whose partner it is or was.
+    pub site: String,
+    /// Null: all cameras that aren't named.
+    pub camera: Option<String>,
+    /// Null: until the disk is full.
+    pub keep_s: Option<u64>,
+    /// `site.toml` states it.
+    pub in_file: bool,
+}
+
+impl AppliedRetention {
+    pub fn of(&self, site: &str, camera: Option<&str>) -> Option<&AppliedLimit> {
+        let find =
+            |camera| self.limits.iter().find(|limit| limit.site == site && limit.camera.as_deref() == camera);
+        find(camera).or_else(|| find(None))
+    }
+}
+
+/// A place that keeps a site's footage for longer than was asked.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct KeptLonger {
+    pub site: String,
+    /// Null: all its cameras that have no limit of their own.
+    pub camera: Option<String>,
+    /// `site`, `partner`, `hub` or `store`.
+    pub place: String,
+    pub asked_days: f64,
+    /// Null: without a limit, or not known.
+    pub kept_days: Option<f64>,
+    /// Where, for how long, and why.
+    pub detail: String,
+}
+
+impl KeptLonger {
+    /// One for all sites with the same `detail`.
+    pub fn sentences(all: &[Self]) -> Vec<String> {
+        let mut alike = BTreeMap::<&str, Vec<String>>::new();
+        for Self { site, camera, detail, .. } in all {
+            alike
+                .entry(detail)
+                .or_default()
+                .push(camera.as_ref().map_or_else(|| site.clone(), |camera| format!("{site}/{camera}")));
+        }
+        alike.into_iter().map(|(detail, names)| format!("Footage {detail}: {}.", names.join(", "))).collect()
+    }
+}

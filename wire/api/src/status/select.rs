@@ -55,7 +55,9 @@ impl HubStatus {
             omitted.cameras += site.cameras.len();
         }
         self.omitted = (omitted.sites > 0).then_some(omitted);
+        let kept_longer = std::mem::take(&mut self.kept_longer);
         self.retain_sites(&|site| listed.contains(site));
+        self.kept_longer = kept_longer;
     }
 
     fn retain_sites(&mut self, keep: &dyn Fn(&str) -> bool) {
@@ -97,6 +99,7 @@ impl HubStatus {
             standbys,
             certificates,
             unapplied_settings,
+            kept_longer,
             stopped_updates,
             limits,
             removed,
@@ -119,6 +122,7 @@ impl HubStatus {
         standbys.brought.retain(|transfer| keep(&transfer.site));
         certificates.retain(|certificate| certificate.site().is_none_or(keep));
         unapplied_settings.retain(|site, _| keep(site));
+        kept_longer.retain(|one| keep(&one.site));
         stopped_updates.retain(|update| keep(&update.site));
         limits.retain(|limit| limit.site.as_deref().is_none_or(keep));
         removed.retain(|site, _| keep(site));

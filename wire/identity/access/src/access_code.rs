@@ -4,11 +4,6 @@
 
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
-use wire::UnixMicros;
-
-use crate::grant::Role;
-use crate::name::UserName;
 use crate::secret::SecretHash;
 
 /// Without letters and digits that look alike.
@@ -20,18 +15,6 @@ const GROUP: usize = 5;
 /// A code that people can type, for example `7M2QK-0XVTA-9D4HB-C1WJN`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct AccessCode(String);
-
-/// A site's record of a user's code.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AccessCodeRecord {
-    pub user: UserName,
-    pub hash: SecretHash,
-    pub role: Role,
-    pub export: bool,
-    /// As in the account's [`Principal`](crate::Principal).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub created: Option<UnixMicros>,
-}
 
 impl AccessCode {
     pub fn random() -> Self {

@@ -1,5 +1,6 @@
 //! The accounts of a hub. Pure: every node computes the same from the same commands.
 
+mod approvals;
 mod bindings;
 mod closing;
 mod origins;
@@ -11,11 +12,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use wire::{SiteId, UnixMicros};
 
+use self::approvals::Approvals;
 use self::origins::Origins;
-use crate::access_code::AccessCodeRecord;
 use crate::command::{AccountCommand, AccountRefusal};
 use crate::compat::NoEndedSessions;
-use crate::grant::{Grant, Labels};
+use crate::grant::{Grant, Labels, Scope};
 use crate::identity::ProviderIdentity;
 use crate::name::UserName;
 use crate::password::PasswordHash;
@@ -23,6 +24,7 @@ use crate::principal::Principal;
 use crate::second_factor::SecondFactor;
 use crate::secret::SecretHash;
 use crate::session::{Proof, Session, SessionId, SessionKey};
+use crate::site_access::AccessCodeRecord;
 use crate::token::{AdminSetupLink, ApiToken};
 
 const USERS_MAX: usize = 1000;
@@ -52,6 +54,8 @@ pub struct Accounts {
     origins: Option<Origins>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     second_factor_required_by: BTreeSet<u64>,
+    #[serde(skip_serializing_if = "Approvals::is_unused")]
+    approvals: Approvals,
 }
 
 /// Stores a map as a list, since JSON has no keys of bytes.
@@ -161,11 +165,10 @@ impl Accounts {
             let is_required = !self.second_factor_required_by.is_empty();
             let grants =
                 &self.users.get(name).filter(|user| !(is_required && user.lacks_second_factor()))?.grants;
-            let here: Vec<_> = grants.iter().filter(|grant| grant.covers(site, labels)).collect();
-            let role = here.iter().map(|grant| grant.role).max()?;
-            let export = here.iter().any(|grant| grant.export);
-            let created = self.principal(name.as_str()).created;
-            Some(AccessCodeRecord { user: name.clone(), hash: *hash, role, export, created })
+            let here = grants.iter().filter(|grant| grant.covers(site, labels));
+            let here =
+                here.map(|grant| Grant { scope: Scope::All, ..grant.unapproved(self.approval_required()) });
+            AccessCodeRecord::new(name.clone(), *hash, here.collect(), self.principal(name.as_str()).created)
         };
         codes.filter_map(access).collect()
     }
@@ -177,6 +180,16 @@ impl Accounts {
 
     /// Applies a change that was made at `now`, by the clock of the node that proposed it.
     pub fn apply(&mut self, now: UnixMicros, command: &AccountCommand) -> Result<(), AccountRefusal> {
+        command.grants().iter().try_for_each(Grant::check).map_err(AccountRefusal::InvalidGrant)?;
+        let trusted = self.trusted_accounts();
+        self.change(now, command)?;
+        if !command.is_by_owner() {
+            self.distrust_changed(&trusted);
+        }
+        Ok(())
+    }
+
+    fn change(&mut self, now: UnixMicros, command: &AccountCommand) -> Result<(), AccountRefusal> {
         self.signed_out.retain(|_, ends| *ends > now);
         match command {
             AccountCommand::SetSessionKey(_) if self.session_key.is_some() => {
@@ -191,7 +204,9 @@ impl Accounts {
                 self.create_user(now, user, grants, password)?
             }
             AccountCommand::SetGrants { user, grants } => self.set_grants(user, grants)?,
-            AccountCommand::SetPassword { user, password } => {
+            AccountCommand::Approvals(command) => self.apply_approval(now, command)?,
+            AccountCommand::SetPassword { user, password }
+            | AccountCommand::ChangeOwnPassword { user, password } => {
                 let known = self.user_mut(user)?;
                 (known.password, known.sessions_from) = (Some(password.clone()), now);
             }

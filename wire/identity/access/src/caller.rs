@@ -1,14 +1,20 @@
 //! The identity and rights of a request's sender.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use wire::{SiteId, UnixMicros};
 
 use crate::accounts::Accounts;
-use crate::grant::{Grant, Right, Scope};
+use crate::approval::{Approval, ApprovalRequired};
+use crate::grant::{Grant, Right, Role, Scope};
 use crate::principal::{LOCAL_NAME, Principal};
 use crate::secret::SecretHash;
 use crate::session::Session;
+use crate::sight::{ALWAYS, Sight};
+
+/// Footage that is dated further ahead had a wrong clock, and may be of any age.
+const CLOCK_AHEAD_MAX: Duration = Duration::from_secs(60);
 
 /// The sender of a request, with their current rights.
 #[derive(Clone, Debug)]
@@ -23,7 +29,7 @@ pub struct Caller {
     posts_events: Option<Arc<Scope>>,
     /// The only site that its grants for all sites cover.
     home: Option<SiteId>,
-    /// For labels of sites.
+    /// For labels of sites, and for approvals.
     accounts: Arc<Accounts>,
 }
 
@@ -112,11 +118,64 @@ impl Caller {
         let by_role = self.grants.iter().filter(move |grant| grant.includes(right)).map(|grant| &grant.scope);
         by_role.chain(self.posts_events().filter(|_| right == Right::PostEvents))
     }
+    fn reaches(&self, scope: &Scope, site: &SiteId) -> bool {
+        let is_away = self.home.as_ref().is_some_and(|home| home != site);
+        !(is_away && *scope == Scope::All) && scope.covers(site, self.accounts.labels(site))
+    }
 
     pub fn may(&self, right: Right, site: &SiteId) -> bool {
-        let labels = self.accounts.labels(site);
-        let is_away = self.home.as_ref().is_some_and(|home| home != site);
-        self.scopes_of(right).any(|scope| !(is_away && *scope == Scope::All) && scope.covers(site, labels))
+        self.scopes_of(right).any(|scope| self.reaches(scope, site))
+    }
+
+    fn grants_at(&self, right: Right, site: &SiteId, camera: &str) -> impl Iterator<Item = &Grant> {
+        self.grants.iter().filter(move |grant| {
+            grant.includes(right) && self.reaches(&grant.scope, site) && grant.limits.has_camera(camera)
+        })
+    }
+
+    pub fn may_at_camera(&self, right: Right, site: &SiteId, camera: &str) -> bool {
+        self.grants_at(right, site, camera).next().is_some()
+            || (right == Right::PostEvents
+                && self.posts_events().is_some_and(|scope| self.reaches(scope, site)))
+    }
+
+    /// What of a camera the caller may view or export at `now`. `None`: nothing, not even live pictures.
+    ///
+    /// An approval adds a period, but no camera and no right that the caller's roles lack.
+    pub fn sight(&self, right: Right, site: &SiteId, camera: &str, now: UnixMicros) -> Option<Sight> {
+        let mut grants =
+            self.grants_at(right, site, camera).filter(|grant| grant.role != Role::Auditor).peekable();
+        grants.peek()?;
+        let left = grants
+            .map(|grant| grant.unapproved(self.approval_required()))
+            .filter(|grant| grant.includes(right));
+        let by_role = left.filter_map(|grant| match grant.limits.last_minutes {
+            None => Some(ALWAYS),
+            Some(0) => None,
+            Some(minutes) => Some((now - Duration::from_mins(minutes.into()), now + CLOCK_AHEAD_MAX)),
+        });
+        let approved =
+            self.accounts.approvals(now).filter_map(|(_, Approval { user, request, approved_by, .. })| {
+                let is_meant =
+                    user.as_str() == self.name() && request.site == *site && request.cameras.contains(camera);
+                (is_meant && approved_by.is_some() && (request.export || right != Right::Export))
+                    .then_some((request.from_us, request.to_us))
+            });
+        Some(Sight::of(by_role.chain(approved).collect()))
+    }
+
+    /// Nothing for whoever has the daemon's own token.
+    pub fn approval_required(&self) -> ApprovalRequired {
+        self.accounts.approval_required()
+    }
+
+    pub fn has_approvers(&self) -> bool {
+        !self.accounts.approval_rules().is_empty()
+    }
+
+    /// False if the caller may view all times of all cameras at each of its sites.
+    pub fn is_limited(&self) -> bool {
+        self.approval_required() == ApprovalRequired::Recordings || self.grants.iter().any(Grant::is_limited)
     }
 
     /// Whether the caller has this right at all sites and for the hub itself.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use wire::{SiteId, UnixMicros};
 
+use crate::approval::ApprovalCommand;
 use crate::grant::Grant;
 use crate::identity::ProviderIdentity;
 use crate::name::{LabelName, UserName};
@@ -130,9 +131,32 @@ pub enum AccountCommand {
         node: u64,
         is_required: bool,
     },
+    /// Like `SetPassword`, by somebody who has shown the present one.
+    ChangeOwnPassword {
+        user: UserName,
+        password: PasswordHash,
+    },
+    Approvals(ApprovalCommand),
 }
 
 impl AccountCommand {
+    /// The roles that it gives.
+    pub fn grants(&self) -> &[Grant] {
+        match self {
+            Self::CreateUser { grants, .. }
+            | Self::SetGrants { grants, .. }
+            | Self::ClaimUser { grants: Some(grants), .. }
+            | Self::CreateBoundUser { grants, .. } => grants,
+            Self::CreateToken { token, .. } => &token.grants,
+            _ => &[],
+        }
+    }
+
+    /// Whether it takes the password of the account that it changes.
+    pub(crate) fn is_by_owner(&self) -> bool {
+        matches!(self, Self::ChangeOwnPassword { .. } | Self::EnrolSecondFactor { .. } | Self::UseCode { .. })
+    }
+
     /// The name of the principal that it may create or remove.
     pub fn principal_name(&self) -> Option<String> {
         match self {
@@ -185,4 +209,15 @@ pub enum AccountRefusal {
     NoSecondFactor(UserName),
     #[error("the second factor of `{0}` has just been changed: sign in again")]
     SecondFactorChanged(UserName),
+    #[error("{0}")]
+    InvalidGrant(String),
+    #[error("there is no such request: it may have ended")]
+    UnknownApproval,
+    #[error("`{user}` can't approve, since {why}")]
+    NoApprover { user: UserName, why: String },
+    #[error(
+        "`{0}` is a new approver, or somebody else has changed its account: once only its owner can sign in, run \
+         `holdfast approval confirm {0}` as root on a hub node"
+    )]
+    ApproverUnconfirmed(UserName),
 }

@@ -7,12 +7,14 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::SiteId;
 
+use crate::approval::ApprovalRequired;
+use crate::limits::{CAMERAS_MAX, RoleLimits};
 use crate::name::LabelName;
 
 /// A permission that a request requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Right {
-    /// View status, timelines, live video and recordings.
+    /// View status and timelines. Pictures, sound and events also need a [`Sight`](crate::Sight).
     View,
     /// Take footage away as a file.
     Export,
@@ -22,12 +24,15 @@ pub enum Right {
     Operate,
     /// Change who may do what, and which machines belong to the hub.
     Administer,
+    /// Read the audit log.
+    Audit,
 }
 
-/// Each role includes the ones before it.
+/// An auditor reads the audit log, and sees no pictures. From the viewer on, each role includes the one before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
+    Auditor,
     Viewer,
     Operator,
     Administrator,
@@ -57,6 +62,10 @@ pub struct Grant {
     /// Whether footage may be exported. No role includes this.
     #[serde(default)]
     pub export: bool,
+    /// Only for viewers and operators.
+    #[serde(default, skip_serializing_if = "RoleLimits::is_none")]
+    #[schema(required = false)]
+    pub limits: RoleLimits,
 }
 
 /// For people: "operator of shop-1, shop-2, may export".
@@ -64,7 +73,7 @@ impl fmt::Display for Grant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let role = self.role.name();
         let export = if self.export { ", may export" } else { "" };
-        write!(f, "{role} of {}{export}", self.scope)
+        write!(f, "{role} of {}{}{export}", self.scope, self.limits)
     }
 }
 
@@ -98,6 +107,7 @@ pub(crate) type Labels = BTreeMap<LabelName, String>;
 impl Role {
     pub fn name(self) -> &'static str {
         match self {
+            Self::Auditor => "auditor",
             Self::Viewer => "viewer",
             Self::Operator => "operator",
             Self::Administrator => "administrator",
@@ -105,7 +115,9 @@ impl Role {
     }
 
     pub fn from_name(name: &str) -> Option<Self> {
-        [Self::Viewer, Self::Operator, Self::Administrator].into_iter().find(|role| role.name() == name)
+        [Self::Auditor, Self::Viewer, Self::Operator, Self::Administrator]
+            .into_iter()
+            .find(|role| role.name() == name)
     }
 }
 
@@ -115,6 +127,7 @@ impl Right {
         match self {
             Self::View => "view",
             Self::Export => "export",
+            Self::Audit => "audit",
             Self::PostEvents => "post events",
             Self::Operate => "operate",
             Self::Administer => "administer",
@@ -126,6 +139,7 @@ impl Right {
         match self {
             Self::View => "view",
             Self::Export => "export footage of",
+            Self::Audit => "read the audit log of",
             Self::PostEvents => "post events for",
             Self::Operate => "operate",
             Self::Administer => "administer",
@@ -134,9 +148,43 @@ impl Right {
 }
 
 impl Grant {
+    /// Without limits.
+    pub fn new(role: Role, scope: Scope, export: bool) -> Self {
+        Self { role, scope, export, limits: RoleLimits::default() }
+    }
+
     /// Everything, everywhere.
     pub fn administrator() -> Self {
-        Self { role: Role::Administrator, scope: Scope::All, export: true }
+        Self::new(Role::Administrator, Scope::All, true)
+    }
+
+    /// Whether it keeps pictures from its holder, which release d11159c3 can't.
+    pub fn is_limited(&self) -> bool {
+        self.role == Role::Auditor || !self.limits.is_none()
+    }
+
+    /// Says why it can't be given.
+    pub fn check(&self) -> Result<(), String> {
+        let cameras = self.limits.cameras.as_ref().map_or(1, BTreeSet::len);
+        Err(match self.role {
+            Role::Administrator if self.is_limited() => {
+                "an administrator can't be limited, since it can add and try any camera: use the role operator".to_owned()
+            }
+            Role::Auditor if self.export || !self.limits.is_none() => {
+                "an auditor sees no pictures, so it has neither limits nor the right to export".to_owned()
+            }
+            _ if !(1..=CAMERAS_MAX).contains(&cameras) => format!("a role is limited to 1 to {CAMERAS_MAX} cameras or patterns"),
+            _ => return Ok(()),
+        })
+    }
+
+    /// What it allows without an approval.
+    pub(crate) fn unapproved(&self, required: ApprovalRequired) -> Self {
+        let mut left = Self { export: self.export && required == ApprovalRequired::Nothing, ..self.clone() };
+        if required == ApprovalRequired::Recordings {
+            left.limits.last_minutes = Some(0);
+        }
+        left
     }
 
     pub fn administers_all(&self) -> bool {
@@ -146,6 +194,7 @@ impl Grant {
     pub(crate) fn includes(&self, right: Right) -> bool {
         match right {
             Right::View => true,
+            Right::Audit => self.role == Role::Auditor || self.administers_all(),
             Right::Export => self.export,
             Right::PostEvents | Right::Operate => self.role >= Role::Operator,
             Right::Administer => self.role == Role::Administrator,

@@ -1,4 +1,4 @@
-//! Waits for the retention of sites and their partners.
+//! Waits for the retention of sites and their partners, and for fewer hours of recording.
 //!
 //! While such a wait runs, the site has no permit to shorten its retention. Afterwards the site's own delay may go on, so the
 //! change stays among the waits, and can be cancelled, until the site has reported that it applies.
@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use catalog::SiteHours;
 use catalog::keep::SiteKeep;
 use catalog::settings::{ExceptionReason, PartnerSettings};
 
@@ -32,7 +33,11 @@ impl ControlState {
     pub fn kept_at_site(&self, site: &SiteId) -> Option<SiteKeep> {
         let asked = SiteKeep::of(self.fleet.site_settings(site)?.1);
         let kept = self.waiting_at(site).fold(asked.clone(), |kept, earlier| kept.widened_by(&earlier.keep));
-        (kept != asked || self.deletion_permit().is_none()).then_some(kept)
+        let narrows = |earlier: &EarlierAtSite| {
+            self.fleet.site(site).is_some_and(|now| earlier.records_more_than(&now.plan.resolved))
+        };
+        (kept != asked || self.waiting_at(site).any(narrows) || self.deletion_permit().is_none())
+            .then_some(kept)
     }
 
     /// `asked`, with the limits that the site's partner has to keep to for now.
@@ -160,6 +165,7 @@ impl ControlState {
             let planned = self.planned_mut(site);
             let plan = &mut planned.plan;
             let before = SiteKeep::of(&plan.resolved.site);
+            earlier.hours.put_back(&SiteHours::of(&plan.resolved.site), &mut plan.own.site);
             earlier.restore(&mut plan.resolved);
             let own = SiteKeep::of(&plan.own.site).changed_like(&before, &SiteKeep::of(&plan.resolved.site));
             own.set_in(&mut plan.own.site);

@@ -5,25 +5,51 @@
   import Loaded from '../../components/Loaded.svelte';
   import Pager from '../../components/Pager.svelte';
   import Refusal from '../../components/Refusal.svelte';
-  import { api, ok, type Schemas } from '../../lib/api';
+  import { api, listCameras, ok, type Schemas } from '../../lib/api';
   import { cameraNames } from '../../lib/camera-names.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
   import { Resource } from '../../lib/resource.svelte';
   import { router } from '../../lib/router.svelte';
-  import { dayRange, formatInstant, formatRange } from '../../lib/time';
+  import { dayRange, formatInstant, formatRange, MINUTE, SECOND, toDay } from '../../lib/time';
   import { t } from '../../texts';
+  import { untrack } from 'svelte';
+  import { clock } from '../../lib/clock.svelte';
+  import { readInstant } from '../../lib/typed';
 
   /** As `action`: everything. Without one, the still pictures that every page shows are left out. */
   const ALL = 'all';
 
   const filter = $derived(Object.fromEntries(router.query));
   const zone = $derived(fleet.zone(filter.site));
+  const moment = $derived.by(() => {
+    const nowUs = untrack(() => clock.nowUs());
+    return filter.footage
+      ? readInstant(filter.footage, { zone, nowUs, day: toDay(nowUs, zone), isDayChosen: false })
+      : undefined;
+  });
+  const cameras = new Resource(() => (filter.site ? listCameras(filter.site) : undefined));
   const page = new Resource(() => {
-    const { who, site, outcome, cursor, day } = filter;
+    const { who, site, camera, outcome, cursor, day } = filter;
     const [from, to] = (day ? dayRange(day, zone) : undefined)?.map(String) ?? [];
     const action = filter.action === ALL ? undefined : filter.action;
-    const query = { who, site, action, without_stills: !filter.action, outcome, cursor, from, to, limit: 50 };
+    // A time without seconds stands for its whole minute.
+    const length = /:\d\d:/.test(filter.footage) ? SECOND : MINUTE;
+    const [footage_from, footage_to] = moment?.value ? [moment.value, moment.value + length].map(String) : [];
+    const query = {
+      who,
+      site,
+      camera,
+      footage_from,
+      footage_to,
+      action,
+      without_stills: !filter.action,
+      outcome,
+      cursor,
+      from,
+      to,
+      limit: 50,
+    };
     return ok(api.GET('/audit', { params: { query } }));
   });
   const set = (name: string, value: string) => router.setQuery({ [name]: value, cursor: null });
@@ -43,7 +69,19 @@
     <Choice
       label={t.common.site}
       options={[all, ...fleet.options]}
-      bind:value={() => filter.site ?? '', (site) => set('site', site)}
+      bind:value={() => filter.site ?? '', (site) => router.setQuery({ site, camera: null, cursor: null })}
+    />
+    {#if filter.site}<Choice
+        label={t.common.camera}
+        options={[all, ...(cameras.value ?? []).map(({ camera, name }) => [camera, name || camera] as const)]}
+        bind:value={() => filter.camera ?? '', (camera) => set('camera', camera)}
+      />{/if}
+    <Field
+      label={t.audit.footage}
+      hint={t.audit.footageHint}
+      problem={moment?.problem}
+      value={filter.footage ?? ''}
+      onchange={(event) => set('footage', event.currentTarget.value.trim())}
     />
     <Choice
       label={t.audit.action}
@@ -89,6 +127,13 @@
               <td>
                 {t.audit.describe(record.action)}
                 <small class="typed">{record.detail}</small>
+                {#if record.reported_by}<small>
+                    {t.audit.reported(
+                      fleet.name(record.reported_by),
+                      formatInstant(record.happened_us ?? record.at_us, zone),
+                    )}
+                  </small>{/if}
+                {#if record.open}<small>{t.audit.open}</small>{/if}
                 {#if record.footage_from_us && record.footage_to_us}
                   <small>{formatRange(record.footage_from_us, record.footage_to_us, fleet.zone(record.site))}</small>
                 {/if}

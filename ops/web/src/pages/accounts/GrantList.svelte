@@ -15,6 +15,12 @@
 </script>
 
 {#each grants as grant}
-  <p>{t.accounts.grant(t.accounts.roles[grant.role], describe(grant.scope), grant.export ?? false)}</p>
+  <p>
+    {t.accounts.grant(
+      t.accounts.roles[grant.role],
+      describe(grant.scope) + t.accounts.limits(grant.limits?.cameras, grant.limits?.last_minutes),
+      grant.export ?? false,
+    )}
+  </p>
 {/each}
 {#if postsEvents}<p>{t.events.postsEvents(describe(postsEvents), !grants.length)}</p>{/if}

@@ -11,6 +11,7 @@
   import { t } from '../../texts';
   import HubRetention from './HubRetention.svelte';
   import Motion from './Motion.svelte';
+  import RecordingHours from './RecordingHours.svelte';
   import SiteRetention from './SiteRetention.svelte';
   import Sound from './Sound.svelte';
 
@@ -66,6 +67,7 @@
                 </div>
                 <div class="parts">
                   <Sound {site} camera={configured} {isInFile} reload={catalog.reload} />
+                  {#if !isInFile}<RecordingHours {site} {camera} view={value} reload={view.reload} />{/if}
                   <SiteRetention {site} {camera} view={value} reload={view.reload} />
                   <HubRetention {site} {camera} />
                 </div>

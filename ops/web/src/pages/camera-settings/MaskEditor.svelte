@@ -1,18 +1,18 @@
 <!-- @component Rectangles on a camera's picture, which are drawn with a mouse, a finger or the arrow keys. -->
 <script lang="ts">
-  import { tick } from 'svelte';
+  import { tick, type Snippet } from 'svelte';
   import Icon from '../../components/Icon.svelte';
-  import Still from '../../components/Still.svelte';
   import { t } from '../../texts';
   import { between, MASKS_MAX, MIDDLE, moved, resized, type Mask, type Point } from './masks';
 
   interface Props {
-    site: string;
-    camera: string;
+    /** The picture, with the layer of masks inside it. */
+    behind: Snippet<[Snippet]>;
+    hint: string;
     masks: Mask[];
     onchange: (masks: Mask[]) => void;
   }
-  let { site, camera, masks, onchange }: Props = $props();
+  let { behind, hint, masks, onchange }: Props = $props();
 
   const STEP = 0.02;
   const ARROWS: Record<string, Point | undefined> = {
@@ -75,7 +75,7 @@
 
 <div class="field masks" role="group" aria-labelledby="{id}-label">
   <span id="{id}-label">{t.cameraSettings.masks}</span>
-  <Still {site} {camera} width={960}>
+  {#snippet layer()}
     <span
       class="whole-picture"
       role="presentation"
@@ -104,9 +104,10 @@
         </button>
       {/each}
     </span>
-  </Still>
+  {/snippet}
+  {@render behind(layer)}
   <small>
-    {t.cameraSettings.masksText}
+    {hint}
     <span id="{id}-keys" class="keyboard">{t.cameraSettings.maskKeys}</span>
   </small>
   <div class="row">

@@ -8,6 +8,7 @@
   import Exceptions from './Exceptions.svelte';
   import MaskEditor from './MaskEditor.svelte';
   import type { Mask } from './masks';
+  import Still from '../../components/Still.svelte';
 
   interface Props {
     site: string;
@@ -77,7 +78,9 @@
         bind:value={() => wanted.motion_sensitivity ?? null, (motion_sensitivity) => edit({ motion_sensitivity })}
       />
     </div>
-    <MaskEditor {site} {camera} {masks} onchange={setMasks} />
+    <MaskEditor hint={t.cameraSettings.masksText} {masks} onchange={setMasks}>
+      {#snippet behind(layer)}<Still {site} {camera} width={960}>{@render layer()}</Still>{/snippet}
+    </MaskEditor>
     {const notes = $derived(
       [
         !wanted.motion_masks && masks.length && texts.masksInherited,

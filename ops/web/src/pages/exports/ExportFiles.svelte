@@ -60,7 +60,9 @@
               <Bar spans={barOf(check)} fromUs={(clip ?? job).from_us} toUs={(clip ?? job).to_us} />
             {/if}
             <p>
-              {#if check}<b class={{ bad: check.verdict === 'failed' }}>{t.exports.verdicts[check.verdict]}.</b>{/if}
+              {#if check}<b class={{ bad: check.verdict === 'failed' }}>
+                  {job.masking && check.verdict !== 'failed' ? t.masking.verdict : t.exports.verdicts[check.verdict]}.
+                </b>{/if}
               {t.exports.gaps(file.gaps)}
             </p>
             {#if clip}<p class="typed">

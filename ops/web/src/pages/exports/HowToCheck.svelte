@@ -14,9 +14,19 @@
   const authorities = $derived(job.authorities ?? []);
   const isSigned = $derived(authorities.length > 0);
   const command = $derived(
-    ['holdfast verify', job.files[0].name, ...authorities.map((one) => `--fingerprint ${one}`)].join(' '),
+    [
+      job.masking ? 'holdfast verify --masked' : 'holdfast verify',
+      job.files[0].name,
+      ...authorities.map((one) => `--fingerprint ${one}`),
+    ].join(' '),
   );
-  const proofs = $derived(verdict === 'verified' ? [t.exports.signed, ...t.exports.intact] : t.exports.intact);
+  const proofs = $derived(
+    job.masking
+      ? t.masking.proofs
+      : verdict === 'verified'
+        ? [t.exports.signed, ...t.exports.intact]
+        : t.exports.intact,
+  );
   // Asked beforehand, because a browser doesn't show why a download was refused.
   const authorityFile = new Resource(() => (isSigned && session.isHub ? ok(api.GET('/ca')) : undefined));
 </script>
@@ -53,7 +63,7 @@
           </div>
         </li>
       {:else if isSigned}<li><div>{t.exports.stepAuthorityAtHub}</div></li>{/if}
-      {#if verdict === 'unsigned'}<li><div>{t.exports.stepCompare}</div></li>{/if}
+      {#if verdict === 'unsigned' && !job.masking}<li><div>{t.exports.stepCompare}</div></li>{/if}
     </ol>
   </section>
   <section class="panel">
@@ -69,7 +79,10 @@
     </div>
     <div class="stack">
       <h3>{t.exports.provesNot}</h3>
-      <p class="small soft">{verdict === 'unsigned' ? t.exports.limitsUnsigned : ''} {t.exports.limits}</p>
+      <p class="small soft">
+        {job.masking ? t.masking.limits : verdict === 'unsigned' ? t.exports.limitsUnsigned : ''}
+        {t.exports.limits}
+      </p>
     </div>
   </section>
 </div>

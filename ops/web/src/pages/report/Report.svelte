@@ -13,6 +13,8 @@
   import { t } from '../../texts';
   import ReportRow from './ReportRow.svelte';
   import { findings } from './summary';
+  import Prose from '../../components/Prose.svelte';
+  import { groupBy } from '../../lib/format';
 
   const ROWS = 50;
   const PERIODS = [1, 7, 30];
@@ -37,7 +39,7 @@
     {/each}
   </div>
   <Loaded of={report}>
-    {#snippet children({ sites, revoked, drills_incomplete, from_us: from, to_us: to })}
+    {#snippet children({ sites, revoked, kept_longer = [], drills_incomplete, from_us: from, to_us: to })}
       {const said = $derived(findings(sites, revoked))}
       <Head title={said[0]}>
         <p>{[...said.slice(1), drills_incomplete ? t.report.drillsIncomplete : ''].join(' ')}</p>
@@ -47,6 +49,12 @@
           <a class="btn primary" href={href(`${API}/report.csv`, { from, to, semicolons })}>{t.report.csv}</a>
         {/snippet}
       </Head>
+      {#each groupBy(kept_longer, ({ detail }) => detail) as [detail, places] (detail)}
+        <p class="preview">
+          <b>{places.map(({ site, camera }) => fleet.name(site) + (camera ? ` / ${camera}` : '')).join(', ')}:</b>
+          <Prose text={t.report.keptLonger(detail)} />
+        </p>
+      {/each}
       {#if sites.length}
         <table class="list">
           <thead>

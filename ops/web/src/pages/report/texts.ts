@@ -14,6 +14,7 @@ export const report = {
   revoked: (sites: string[]) =>
     `Revoked, and not checked: ${sites.length > 3 ? count(sites.length, 'site') : sites.join(', ')}.`,
   drillsIncomplete: 'Drills may be missing: a hub node does not answer.',
+  keptLonger: (detail: string) => `Footage ${detail}`,
   summed: 'Lengths of gaps are summed over a site’s cameras.',
 
   recorded: 'Recorded',

@@ -64,6 +64,15 @@
 
 <p class="small soft">{t.settings.emptyText} {cameras ? t.settings.ofCameras(cameras) : ''}</p>
 <div class="two">{@render text('time_zone', t.settings.zoneExample)}{@render text('rate_mbit_max')}</div>
+{@render text('hours', t.settings.hoursHint)}
+{#if mayShare}<Field
+    label={t.settings.everywhere}
+    hint={t.settings.everywhereHint}
+    bind:value={
+      () => (form.keep_days_max === form.hub_keep_days_max ? form.keep_days_max : ''),
+      (days) => (form.keep_days_max = form.hub_keep_days_max = days)
+    }
+  />{/if}
 <div class="two">{@render text('keep_days_max')}{@render text('keep_gb_max')}</div>
 {#if mayShare}<div class="two">
     {@render text('hub_keep_days_max', t.settings.orUnlimited)}{@render text('hub_keep_gb_max', t.settings.orUnlimited)}

@@ -28,10 +28,12 @@
     state,
     streams,
   }: Schemas['Camera']): [shape: string, word: string, detail?: string | null] {
+    if (!session.isHub && state === 'not_scheduled') return ['plain', t.site.notScheduled, streams[0]?.detail];
     if (!session.isHub)
       return state === 'recording' ? ['plain', t.states.recording] : ['loses', t.site.notRecorded, streams[0]?.detail];
     const now = why?.recording.cameras.find(({ id }) => id === camera);
     if (why && !now) return ['plain', t.site.notConfigured];
+    if (now?.cause === 'not_scheduled') return ['plain', t.site.notScheduled, now.detail];
     if (now?.recorded_now)
       return now.by === 'standby' ? ['standby', t.states.on_standby] : ['plain', t.states.recording];
     return now?.recorded_now === false

@@ -28,6 +28,7 @@ export const settings = {
   due: (time: string) => `Applies from ${time}.`,
   names: {
     time_zone: 'Time zone',
+    hours: 'Hours of recording',
     keep_days_max: 'Days kept at the site',
     keep_gb_max: 'GB a camera at the site',
     hub_keep_days_max: 'Days kept at the hub',
@@ -61,6 +62,9 @@ export const settings = {
   emptyText: 'An empty field leaves the setting to the profiles. What the site’s own site.toml states always wins.',
   notSet: 'Not set here',
   inherited: (value: string) => `From a profile: ${value}`,
+  everywhere: 'Days kept everywhere',
+  everywhereHint: 'This sets both the site’s days and the hub’s.',
+  hoursHint: 'By the site’s time, such as “except Mon-Fri 08:00-18:00”, or “always”.',
   orUnlimited: 'A number, or “unlimited”.',
   zoneExample: 'Such as Europe/Berlin.',
   priorityHint: '0 to 255; the highest goes first.',

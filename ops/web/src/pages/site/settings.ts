@@ -31,6 +31,7 @@ export function toForm({ site = {}, hub_keep_days_max, hub_keep_gb_max, priority
   const text = (value?: string | number | null) => String(value ?? '');
   return {
     time_zone: text(site.time_zone),
+    hours: text(site.footage?.hours),
     keep_days_max: text(site.footage?.keep_days_max),
     keep_gb_max: text(site.footage?.keep_gb_max),
     hub_keep_days_max: text(hub_keep_days_max),
@@ -95,6 +96,7 @@ export function fromForm(form: SettingsForm, present: Settings): Settings {
         ...present.site?.footage,
         keep_days_max: number('keep_days_max'),
         keep_gb_max: number('keep_gb_max'),
+        hours: text(form.hours) ?? undefined,
         replicate: text(form.replicate),
         replicate_sub: text(form.replicate_sub),
         motion: form.motion ? form.motion === 'on' : undefined,

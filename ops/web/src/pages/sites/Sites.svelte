@@ -40,7 +40,7 @@
     ),
   );
   const isOwn = ({ site }: Site) => !fleet.isCopy(site);
-  const sum = (key: keyof Site['cameras']) => sites.reduce((sum, site) => sum + site.cameras[key], 0);
+  const sum = (key: keyof Site['cameras']) => sites.reduce((sum, site) => sum + (site.cameras[key] ?? 0), 0);
 
   $effect(() => {
     if (!session.isHub && sites.length) router.go(`/sites/${(sites.find(isOwn) ?? sites[0]).site}`, { replace: true });
@@ -61,6 +61,7 @@
       {#if sites.length}
         <p>
           {t.sites.recorded(sum('by_site'), sum('by_standby'), sum('total'))}
+          {#if sum('not_scheduled')}{t.sites.notScheduled(sum('not_scheduled'))}{/if}
           {#if withoutCameras && sum('total')}{t.sites.withoutCameras(withoutCameras)}{/if}
           {#if unjoined}{t.rollout.unjoined(unjoined)}{/if}
           <a href="/problems">{t.sites.seeProblems(problems.causes.length)}</a>

@@ -16,8 +16,10 @@ export const STATES: Site['state'][] = [
 
 /** Only sites whose every camera is known to be recorded count. */
 export function countRecording(sites: Pick<Site, 'state' | 'cameras'>[]): number {
-  return sites.filter(({ cameras }) => cameras.total > 0 && cameras.by_site + cameras.by_standby === cameras.total)
-    .length;
+  return sites.filter(
+    ({ cameras }) =>
+      cameras.total > 0 && cameras.by_site + cameras.by_standby + (cameras.not_scheduled ?? 0) === cameras.total,
+  ).length;
 }
 
 /** Of several sites: the longest delay, the whole backlog, the least storage. */

@@ -40,7 +40,7 @@ use wire::gateway::MacAddress;
 use wire::proto::GapCause;
 
 use crate::onvif::Service;
-use crate::settings::Camera;
+use crate::settings::{Camera, Schedule};
 use crate::source::stream::quirks::Transport;
 use crate::source::stream::{Quirks, Stream};
 
@@ -100,7 +100,7 @@ pub enum CameraEvent {
     },
     /// No frames until the next `Connected`. Sent again only if the reason changes.
     Down {
-        /// `CameraDown`, `CameraRefused` or `Unsupported`.
+        /// `CameraDown`, `CameraRefused`, `Unsupported` or `NotScheduled`.
         cause: GapCause,
         /// More specific than `cause`.
         problem: CameraFailureKind,
@@ -141,6 +141,8 @@ pub struct CameraSessionOptions {
     pub is_main: bool,
     /// Whether the stream is only tried. The camera is then left as it was.
     pub is_trial: bool,
+    /// Outside it, the camera has no session.
+    pub schedule: Option<Schedule>,
     pub addresses: AllowedAddresses,
     pub login_limiter: Arc<LoginLimiter>,
     /// Seed for the random delays between attempts.
@@ -160,12 +162,18 @@ impl CameraSessionOptions {
             onvif_events: camera.onvif_events,
             is_main: camera.streams.first().is_some_and(|main| main.id == stream.id),
             is_trial: false,
+            schedule: camera.schedule.clone(),
             addresses: camera.addresses.clone(),
             login_limiter: camera.login_limiter.clone(),
             seed: wire::clock::seed(),
             connect_now: Arc::default(),
             observer: Arc::default(),
         }
+    }
+
+    /// Says why, if the camera isn't to be recorded now.
+    pub(crate) fn pause(&self) -> Option<String> {
+        self.schedule.as_ref().filter(|schedule| !schedule.records_now()).map(Schedule::why_not_recorded)
     }
 
     /// How the camera must be treated, by its configuration and its model.
@@ -191,6 +199,7 @@ impl CameraSessionOptions {
             && self.stream.has_same_access(&other.stream)
             && self.login_limiter == other.login_limiter
             && self.onvif == other.onvif
+            && self.schedule == other.schedule
             && (self.onvif_events, self.is_main) == (other.onvif_events, other.is_main)
     }
 

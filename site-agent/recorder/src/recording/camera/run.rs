@@ -17,8 +17,9 @@ use super::device::DeviceWatch;
 use super::failure::{Failure, FailureContext};
 use super::multicast::TransportChoice;
 use super::receive::{SessionEnd, receive, send_event};
-use super::{CameraEvent, CameraSessionOptions, DescribedSession};
+use super::{CameraEvent, CameraFailureKind, CameraSessionOptions, DescribedSession};
 use crate::onvif::KeyframeRequester;
+use crate::settings::Schedule;
 use crate::source::rtsp::Teardowns;
 
 /// How long to wait for TEARDOWN before a stop or a new attempt. It goes on in the background.
@@ -56,10 +57,53 @@ pub async fn run_reconfigurable(
         () = cancel.cancelled() => {}
         () = events.closed() => {}
         never = device.report(configurations, &events) => match never {},
-        never = keep_connected(&mut tasks, prepared, &teardowns, &device, &events) => match never {},
+        never = follow_schedule(&mut tasks, prepared, &teardowns, &device, &events) => match never {},
     }
     // The session was dropped, which has started its TEARDOWN.
     wait_until_closed(&teardowns).await;
+}
+
+/// Everything that has frames gets them from here: the disk, a head start, modules and live viewers.
+async fn follow_schedule(
+    tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>,
+    mut prepared: Option<DescribedSession>,
+    teardowns: &Teardowns,
+    device: &DeviceWatch,
+    events: &mpsc::Sender<CameraEvent>,
+) -> Infallible {
+    let (mut schedules, mut pause) = (tasks.clone(), None::<String>);
+    loop {
+        let (prepared, observer) = (prepared.take(), tasks.borrow().observer.clone());
+        if let Some(detail) = pause.clone() {
+            observer.end_session(&detail, false, None);
+            let (cause, problem) = (GapCause::NotScheduled, CameraFailureKind::Down);
+            send_event(events, CameraEvent::Down { cause, problem, detail }).await;
+        }
+        let is_paused = pause.is_some();
+        pause = tokio::select! {
+            biased;
+            next = next_pause(&mut schedules, pause) => next,
+            never = keep_connected(tasks, prepared, teardowns, device, events), if !is_paused => match never {},
+        };
+    }
+}
+
+/// Waits until a pause begins, ends, or gets another reason.
+async fn next_pause(
+    tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>,
+    known: Option<String>,
+) -> Option<String> {
+    loop {
+        let task = tasks.borrow_and_update().clone();
+        let (check, pause) = (Schedule::next_check(), task.pause());
+        if pause != known {
+            return pause;
+        }
+        tokio::select! {
+            () = tokio::time::sleep(check), if task.schedule.is_some() => {}
+            () = reconfigured(tasks) => {}
+        }
+    }
 }
 
 async fn keep_connected(

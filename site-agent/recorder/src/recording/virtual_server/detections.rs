@@ -103,6 +103,7 @@ impl Task {
     async fn review(&mut self) -> Vec<Observation> {
         let options = self.options.clone();
         let is_wanted = if self.is_standby { options.observer.stands_in() } else { options.is_main };
+        let is_wanted = is_wanted && options.pause().is_none();
         let mut seen = self.detections.tick(now());
         if !is_wanted {
             self.close_writer().await;

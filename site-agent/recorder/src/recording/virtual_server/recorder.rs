@@ -304,8 +304,19 @@ impl Recorder {
     }
 
     fn report_not_recorded(&mut self, cause: GapCause, problem: CameraFailureKind, detail: String) {
-        let refused = matches!(cause, GapCause::CameraRefused | GapCause::Unsupported);
-        let state = if refused { RecordingState::Refused } else { RecordingState::Down };
+        let state = match cause {
+            GapCause::CameraRefused | GapCause::Unsupported => RecordingState::Refused,
+            GapCause::NotScheduled => RecordingState::NotScheduled,
+            _ => RecordingState::Down,
+        };
+        // A gap gets its last cause, but the hours must neither hide a failure nor count as one.
+        let before = self.context.status.lock().state;
+        let has_failed = matches!(before, RecordingState::Down | RecordingState::Refused);
+        if before == RecordingState::NotScheduled || (has_failed && state == RecordingState::NotScheduled) {
+            let now = arrival_now();
+            self.follow_clock(now);
+            self.enter_gap(now.wall);
+        }
         self.set_state(state, &detail);
         self.cause = (cause, detail);
         let line = self.states.handle_state(wire::clock::now(), State::NotRecorded(problem));
@@ -390,6 +401,8 @@ impl Recorder {
         let by = if self.context.is_standby { " by this standby" } else { "" };
         if self.states.is_recorded() {
             tracing::info!(%site, camera, stream, "camera is being recorded{by}{more}");
+        } else if self.cause.0 == GapCause::NotScheduled {
+            tracing::info!(%site, camera, stream, reason = self.cause.1, "camera is not being recorded{by}{more}");
         } else {
             tracing::warn!(%site, camera, stream, reason = self.cause.1, "camera is not being recorded{by}{more}");
         }

@@ -135,6 +135,9 @@ impl StreamStatuses {
             .gauge("holdfast_recording", "1 while the stream is recorded.")
             .values(each(|status| (status.state == RecordingState::Recording).into()));
         metrics
+            .gauge("holdfast_not_scheduled", "1 while the stream is outside its hours of recording.")
+            .values(each(|status| (status.state == RecordingState::NotScheduled).into()));
+        metrics
             .counter("holdfast_frames", "Video frames recorded since the start.")
             .values(each(|status| status.frames));
         metrics
@@ -192,6 +195,7 @@ pub fn state_name(state: RecordingState) -> &'static str {
         RecordingState::Connecting => "connecting",
         RecordingState::Recording => "recording",
         RecordingState::Down => "down",
+        RecordingState::NotScheduled => api::status::NOT_SCHEDULED,
         RecordingState::Refused => "refused",
         RecordingState::DiskFull => "disk_full",
         RecordingState::DiskFailed => "disk_failed",

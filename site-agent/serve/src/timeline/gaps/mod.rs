@@ -109,7 +109,7 @@ fn select(
 ) -> Result<(Vec<(SiteId, StreamId)>, NotSearched), ApiError> {
     let (site, camera, stream) = (filter.site.as_deref(), filter.camera.as_deref(), filter.stream.as_deref());
     let mut known = shared.known();
-    known.retain(|(site, _)| caller.may(Right::View, site));
+    known.retain(|(site, stream)| caller.may_at_camera(Right::View, site, stream.camera()));
     let of_camera = |(at, of): &&(SiteId, StreamId)| {
         site.is_none_or(|site| at.as_str() == site) && camera.is_none_or(|camera| of.camera() == camera)
     };

@@ -63,7 +63,7 @@ pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
     remarks.extend(faults(report, times));
     for statement in statements(report, times) {
         match statement.label {
-            "note" => remarks.push(statement.text),
+            "note" | "masked" => remarks.push(statement.text),
             label if SIGNER_LABELS.contains(&label) => signers.push(format!("{label}: {}", statement.text)),
             _ => {}
         }
@@ -79,7 +79,7 @@ pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
     FileCheck {
         verdict: match report.verdict {
             Verdict::Verified => FileVerdict::Verified,
-            Verdict::Unsigned | Verdict::Unchecked => FileVerdict::Unsigned,
+            Verdict::Unsigned | Verdict::Unchecked | Verdict::Masked => FileVerdict::Unsigned,
             Verdict::Failed => FileVerdict::Failed,
         },
         signers: shortened(signers),

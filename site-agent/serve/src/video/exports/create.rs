@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use access::{Caller, Right};
 use api::footage::{
-    Case, CaseStill, Clip, CreatedExport, ExportHold, ExportRecorder, Job, JobPart, JobState, NewExport,
+    Case, CaseStill, Clip, CreatedExport, ExportHold, ExportRecorder, Job, JobPart, JobState, Masking,
+    NewExport, NewMaskedCopy,
 };
 use api::holds::{NewHold, PlacedHold};
 use audit::Record;
@@ -21,10 +22,11 @@ use wire::{SiteId, StreamId, UnixMicros};
 
 use super::names::with_names;
 use super::preview::Amounts;
-use super::typed;
+use super::{masked_copy, typed};
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{StreamQuery, resolve_stream};
 use crate::guard::auth::forbidden;
+use crate::guard::sight;
 use crate::http::audit_details::AuditDetails;
 use crate::http::client::RemoteClient;
 use crate::http::error::{ApiError, ErrorKind};
@@ -61,9 +63,44 @@ pub(crate) async fn create_export(
     Path(site): Path<String>,
     Json(new): Json<NewExport>,
 ) -> Result<(Extension<AuditDetails>, Json<CreatedExport>), ApiError> {
+    create(shared, (caller, client), site, new, None).await
+}
+
+/// Make a copy of one camera in which people are masked
+///
+/// It is an export without sound, whose only video is that copy, with a signed statement of its original, its masks and its maker.
+// A route of its own, since an earlier node would pass over a new field and export without masks.
+#[utoipa::path(
+    post,
+    path = "/sites/{site}/masked-copies",
+    tag = "footage",
+    request_body = NewMaskedCopy,
+    responses((status = 200, body = CreatedExport)),
+)]
+pub(crate) async fn create_masked_copy(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Extension(client): Extension<RemoteClient>,
+    Path(site): Path<String>,
+    Json(new): Json<NewMaskedCopy>,
+) -> Result<(Extension<AuditDetails>, Json<CreatedExport>), ApiError> {
+    create(shared, (caller, client), site, new.export, Some(new.masking)).await
+}
+
+async fn create(
+    shared: Arc<ApiState>,
+    (caller, client): (Caller, RemoteClient),
+    site: String,
+    new: NewExport,
+    masking: Option<Masking>,
+) -> Result<(Extension<AuditDetails>, Json<CreatedExport>), ApiError> {
     let (asked, owner) = (new.clone(), caller.clone());
     let (mut job, preview) = blocking(&shared, move |shared| {
-        let job = with_names(shared, draft(shared, &owner, &site, &asked)?);
+        let mut job = with_names(shared, draft(shared, &owner, &site, &asked)?);
+        masking.iter().try_for_each(|masking| masked_copy::check(&job, masking))?;
+        job.masking = masking;
+        job.sights =
+            sight::of_export(&owner, &job)?.into_iter().filter(|(_, sight)| !sight.is_unlimited()).collect();
         let preview = preview(shared, &job)?;
         Ok((job, preview))
     })
@@ -98,8 +135,11 @@ pub(crate) async fn create_export(
             .await;
         }
     }
-    let mut note =
-        AuditDetails { detail: message.clone(), ..AuditDetails::of_footage(job.from_us, job.to_us) };
+    let mut note = AuditDetails {
+        detail: message.clone(),
+        parts: job.footage(),
+        ..AuditDetails::of_footage(job.from_us, job.to_us)
+    };
     if new.dry_run {
         let message = format!("would: {message}");
         return Ok((Extension(note), Json(CreatedExport { export: None, message, recorders })));
@@ -159,6 +199,8 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         copies: None,
         deletion_waits: false,
         names: Default::default(),
+        sights: Default::default(),
+        masking: None,
         clips,
         stills: new
             .stills
@@ -255,7 +297,7 @@ fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
     let (mut amounts, mut elsewhere) = (Amounts::default(), None);
     let (mut recorders, mut unmatched) = (Vec::new(), Vec::new());
     for JobPart { stream, range, .. } in job.parts() {
-        let footage = shared.footage(&job.site, stream);
+        let footage = shared.footage(&job.site, stream, job.sight(stream.camera()));
         let selection = match Selection::make(&footage, range, choice.as_ref()) {
             Err(error @ ExportError::NoSuchRecorder(_)) => {
                 unmatched.push(error);

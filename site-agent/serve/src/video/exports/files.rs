@@ -108,7 +108,12 @@ pub(super) async fn play(
 }
 
 fn note(job: &Job, detail: String) -> AuditDetails {
-    AuditDetails { site: Some(job.site.clone()), detail, ..AuditDetails::of_footage(job.from_us, job.to_us) }
+    AuditDetails {
+        site: Some(job.site.clone()),
+        detail,
+        parts: job.footage(),
+        ..AuditDetails::of_footage(job.from_us, job.to_us)
+    }
 }
 
 fn of_video(job: &Job, video: &Pictures<'_>, response: Response) -> Response {
@@ -116,6 +121,7 @@ fn of_video(job: &Job, video: &Pictures<'_>, response: Response) -> Response {
     let note = AuditDetails {
         camera: Some(video.camera.to_owned()),
         footage: Some(video.range),
+        parts: Vec::new(),
         ..note(job, format!("export {}{file}", job.id))
     };
     let kind =

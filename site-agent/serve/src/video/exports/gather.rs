@@ -45,7 +45,7 @@ impl Lacking {
         let look = move |shared: &ApiState| {
             let mut lacking = Self::default();
             for part in job.parts().filter(|_| job.case.is_some()) {
-                let spans = shared.footage(&job.site, part.stream).timeline(part.range)?.spans;
+                let spans = shared.timeline(&job.site, part.stream, part.range)?.spans;
                 if shared.fetcher.is_some() && spans.iter().any(|span| can_be_fetched(&span.what)) {
                     lacking.at_site.push((part.stream.clone(), part.range));
                 }

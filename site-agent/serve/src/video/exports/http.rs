@@ -12,8 +12,8 @@ use super::files;
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::dry_run::DryRun;
 use crate::guard::auth::Identity;
-use crate::guard::revocation;
 use crate::guard::rights::ExportOwner;
+use crate::guard::{revocation, sight};
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
 
@@ -23,8 +23,8 @@ pub(crate) async fn list_exports(
     State(shared): App,
     Extension(caller): Extension<Caller>,
 ) -> Json<ExportList> {
-    let mut exports = shared.all_exports();
-    exports.retain(|job| ExportOwner::of(job).admits(&caller));
+    let mut exports =
+        Vec::from_iter(shared.all_exports().into_iter().filter_map(|job| as_shown(job, &caller)));
     exports.sort_by_key(|job| std::cmp::Reverse(job.created_us));
     Json(ExportList { exports, nodes_down: Vec::new() })
 }
@@ -99,14 +99,24 @@ pub(crate) async fn download_export(
     Path((id, name)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
     let job = find(&shared, &caller, &id)?;
+    sight::of_export(&caller, &job)?;
     let (response, owner) = (files::download(&shared, &caller, &job, &name).await?, ExportOwner::of(&job));
     Ok(revocation::only_while(response, move || {
-        identity.caller().is_some_and(|caller| owner.admits(&caller))
+        identity
+            .caller()
+            .is_some_and(|caller| owner.admits(&caller) && sight::of_export(&caller, &job).is_ok())
     }))
 }
 
 pub(super) fn find(shared: &ApiState, caller: &Caller, id: &str) -> Result<Job, ApiError> {
-    shared.export(id).filter(|job| ExportOwner::of(job).admits(caller)).ok_or_else(no_such_export)
+    shared.export(id).and_then(|job| as_shown(job, caller)).ok_or_else(no_such_export)
+}
+
+/// Whoever may no longer see its footage can still withdraw its links, and delete it.
+fn as_shown(job: Job, caller: &Caller) -> Option<Job> {
+    ExportOwner::of(&job)
+        .admits(caller)
+        .then(|| if sight::of_export(caller, &job).is_ok() { job } else { job.without_events() })
 }
 
 pub(super) fn no_such_export() -> ApiError {

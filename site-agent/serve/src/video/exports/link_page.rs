@@ -122,6 +122,9 @@ impl<'a> LinkPage<'a> {
         page.markup("</video>\n<figcaption>");
         match file.viewing_copy {
             Some(_) => page.markup("<b class=\"mark\">Viewing copy, not evidence</b>"),
+            None if self.job.masking.is_some() => {
+                page.markup("<b class=\"mark\" data-masked>Masked copy, not the original</b>")
+            }
             None => page.markup("<span>Original</span>"),
         }
         page.markup(
@@ -231,7 +234,9 @@ impl<'a> LinkPage<'a> {
     fn files(&mut self, file: &ExportedFile) {
         let codec = file.codec.as_ref().map(|codec| format!("{codec}, ")).unwrap_or_default();
         self.page.markup("<div class=\"result\"></div>\n<dl>\n");
-        self.page.element("dt", &format!("Original, the evidence: {codec}{}", human::bytes(file.bytes)));
+        let what =
+            if self.job.masking.is_some() { "Masked copy, without sound" } else { "Original, the evidence" };
+        self.page.element("dt", &format!("{what}: {codec}{}", human::bytes(file.bytes)));
         self.page.markup("<dd>");
         self.download("a", &file.name, &file.name);
         file.sha256.iter().for_each(|sha256| self.page.element("code", &format!("SHA-256 {sha256}")));
@@ -261,7 +266,7 @@ impl<'a> LinkPage<'a> {
             self.download("a", REPORT_FILE, REPORT_FILE);
             self.page.markup("</dd>\n");
         }
-        self.page.markup("<dt>Checks a downloaded original on your own computer, without a network</dt><dd>");
+        self.page.markup("<dt>Checks a downloaded video on your own computer, without a network</dt><dd>");
         self.download("a", verifier::FILE_NAME, verifier::FILE_NAME);
         let page = &mut self.page;
         page.markup("</dd>\n</dl>\n<table>\n");

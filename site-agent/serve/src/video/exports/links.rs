@@ -23,7 +23,7 @@ use crate::context::app::{ApiState, App, blocking};
 use crate::context::dry_run::DryRun;
 use crate::context::export_jobs::{Jobs, LinkSecret};
 use crate::context::link_address::LinkAddress;
-use crate::guard::revocation;
+use crate::guard::{revocation, sight};
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
 
@@ -63,6 +63,7 @@ pub(crate) async fn create_case_link(
 ) -> Result<(Extension<AuditDetails>, Json<CreatedCaseLink>), ApiError> {
     let _alone = shared.exports.pause_changes().await;
     let (job, now) = (find(&shared, &caller, &id)?, wire::clock::wall());
+    sight::of_export(&caller, &job)?;
     let draft =
         CaseLink { by_created_us: caller.principal().created, ..draft(&job, &new, caller.name(), now)? };
     let protected = if new.with_password { ", with a password" } else { "" };

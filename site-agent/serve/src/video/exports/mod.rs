@@ -13,12 +13,13 @@ mod link_page;
 mod link_password;
 pub(crate) mod links;
 mod markup;
+mod masked_copy;
 mod names;
 mod preview;
 mod report;
 mod story;
 mod times;
-mod typed;
+pub(crate) mod typed;
 mod viewing_copy;
 mod write;
 
@@ -35,6 +36,7 @@ use tokio::task::JoinSet;
 use wire::permit::DeletionPermit;
 
 use self::gather::Lacking;
+use self::masked_copy::MaskedCopy;
 use self::report::ReportedFile;
 use self::viewing_copy::ViewingCopies;
 use self::write::{ExportedStream, ORIGINAL_SHARE};
@@ -148,8 +150,8 @@ impl ApiState {
             cameras_done +=
                 if one.as_ref().is_some_and(|one| one.to_convert.is_some()) { ORIGINAL_SHARE } else { 1.0 };
             let Some(one) = one else { continue };
-            let file = one.reported.file.clone();
-            self.exports.change_job(&job.id, |job| job.files.push(file)).map_err(ApiError::internal)?;
+            let file = job.masking.is_none().then(|| one.reported.file.clone());
+            self.exports.change_job(&job.id, |job| job.files.extend(file)).map_err(ApiError::internal)?;
             streams.push(one);
         }
         match gathered {
@@ -170,13 +172,25 @@ impl ApiState {
         // After all originals, so that no copy takes their room. A case without a copy is still evidence.
         let mut copies = ViewingCopies::in_folder(&folder);
         for (index, ExportedStream { reported, to_convert }) in streams.iter_mut().enumerate() {
-            let (Some(length), file) = (*to_convert, &mut reported.file) else { continue };
+            let Some(length) = *to_convert else { continue };
             let go_on = |done: f64, bytes: u64| match progress(cameras_done + done * (1.0 - ORIGINAL_SHARE)) {
                 true => self
                     .check_space(&job, bytes)
                     .map_err(|_| io::Error::other("the server had no room for it")),
                 false => Err(io::Error::other("the export was deleted")),
             };
+            if let Some(masking) = &job.masking {
+                let copy =
+                    MaskedCopy { job: &job, masking, signer: self.served.archive.signer(), go_on: &go_on };
+                *reported = copy
+                    .replace(&folder, reported)
+                    .map_err(|why| ApiError::internal(format!("no masked copy was made: {why}")))?;
+                self.exports
+                    .change_job(&job.id, |job| job.files.push(reported.file.clone()))
+                    .map_err(ApiError::internal)?;
+                continue;
+            }
+            let file = &mut reported.file;
             match copies.make(file, length, &go_on) {
                 Ok(copy) => file.viewing_copy = Some(copy),
                 Err(why) => file.no_viewing_copy = Some(why.to_string()),
@@ -227,7 +241,7 @@ impl ApiState {
             }
         }
         if let Some(report) = &job.report {
-            log.append(record(REPORT_FILE, &report.sha256)).await;
+            log.append(Record { parts: job.footage(), ..record(REPORT_FILE, &report.sha256) }).await;
         }
     }
 }

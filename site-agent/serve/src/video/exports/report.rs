@@ -65,6 +65,9 @@ pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) 
     };
     page.list("Stills, which have no proof", &Vec::from_iter(job.stills.iter().map(still)));
     page.markup(HOW_TO_CHECK);
+    if job.masking.is_some() {
+        page.element("p", "For this masked copy, add --masked to the command. Its signature shows who masked it, not who recorded it.");
+    }
     html::document(&format!("{}: report", title(job)), page.html())
 }
 

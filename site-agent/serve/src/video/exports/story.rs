@@ -36,7 +36,12 @@ pub(super) fn events_of(shared: &ApiState, job: &Job, part: &JobPart<'_>) -> Cli
     };
     ClipEvents {
         complete: found.next.is_none() && found.elsewhere.is_empty(),
-        listed: found.events.into_iter().map(describe).collect(),
+        listed: found
+            .events
+            .into_iter()
+            .filter(|event| job.sight(&event.camera).covers((event.start_us, event.start_us)))
+            .map(describe)
+            .collect(),
     }
 }
 
@@ -61,7 +66,7 @@ fn make_still(
 ) -> Result<StillFile, ApiError> {
     let query = StreamQuery { stream: job.streams.first().map(|stream| stream.stream().to_owned()) };
     let (site, stream) = resolve_stream(shared, job.site.as_str(), &moment.camera, &query)?;
-    let (footage, skip) = read(&shared.footage(&site, &stream), moment.at_us)?;
+    let (footage, skip) = read(&shared.footage(&site, &stream, job.sight(&moment.camera)), moment.at_us)?;
     // The daemon's runtime may end while this thread still works.
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(ApiError::internal)?;

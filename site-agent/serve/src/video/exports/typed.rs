@@ -5,7 +5,7 @@ use wire::text::is_shown;
 use crate::http::error::ApiError;
 
 /// One line without spaces around it. Line breaks and tabs, which come with pasted text, become spaces.
-pub(super) fn line(name: &str, typed: &str, characters_max: usize) -> Result<String, ApiError> {
+pub fn line(name: &str, typed: &str, characters_max: usize) -> Result<String, ApiError> {
     let line = typed.split_whitespace().collect::<Vec<_>>().join(" ");
     if !(1..=characters_max).contains(&line.chars().count()) {
         return Err(ApiError::invalid(name, format!("specify 1 to {characters_max} characters")));

@@ -33,7 +33,7 @@ pub(super) const ORIGINAL_SHARE: f64 = 0.1;
 
 pub(super) struct ExportedStream {
     pub(super) reported: ReportedFile,
-    /// Its length, if it needs a viewing copy.
+    /// Its length, if it needs a viewing copy or masks.
     pub(super) to_convert: Option<Duration>,
 }
 
@@ -53,7 +53,7 @@ impl ApiState {
         progress: &dyn Fn(f64) -> bool,
     ) -> Result<Option<ExportedStream>, ApiError> {
         let JobPart { stream, range, clip, .. } = *part;
-        let footage = self.footage(&job.site, stream);
+        let footage = self.footage(&job.site, stream, job.sight(stream.camera()));
         let selection = match Selection::make(&footage, range, create::recorder_choice(job)?.as_ref()) {
             Err(ExportError::NoSuchRecorder(_)) => return Ok(None),
             selection => selection?,
@@ -72,7 +72,10 @@ impl ApiState {
         // Two clips may begin at the same keyframe.
         let name = clip.map(|index| format!("{:02}_{name}", index + 1)).unwrap_or(name);
         let (incomplete, codec) = (plan.is_incomplete(), plan.codec());
-        let to_convert = plan.duration().filter(|_| viewing_copy::is_needed(job, codec));
+        let to_convert = match job.masking {
+            Some(_) => Some(plan.duration().unwrap_or_default()),
+            None => plan.duration().filter(|_| viewing_copy::is_needed(job, codec)),
+        };
         let share = if to_convert.is_some() { ORIGINAL_SHARE } else { 1.0 };
         let (gaps, stopped) = (plan.gaps(), plan.stop.as_ref().map(|stop| stop.why.to_owned()));
         let sources = plan.sources.iter().map(|period| check::source_period(period).source);

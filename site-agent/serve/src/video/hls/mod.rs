@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Caller, Right};
+use api::footage::rfc3339;
 use axum::Extension;
 use axum::extract::{Path, Query, RawQuery, State};
 use axum::http::{HeaderMap, header};
@@ -20,10 +21,14 @@ use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};
 use crate::guard::auth::query_token;
 use crate::guard::rights::{Reach, needs};
+use crate::guard::sight;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::ApiError;
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// A playlist has only what may still be seen by the time that its player asks for it.
+const PLAYER_START_MAX: Duration = Duration::from_secs(5);
 
 pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
@@ -72,6 +77,8 @@ async fn play(
 ) -> Result<Response, ApiError> {
     let now = wire::clock::wall();
     let range = range.check(now, RANGE_MAX)?;
+    sight::of_part(&caller, (&site, &camera), range)?;
+    let sight = sight::sight_at(&caller, Right::View, (&site, &camera), now + PLAYER_START_MAX)?;
     let query = url::form_urlencoded::Serializer::new(String::new())
         .append_pair("stream", stream.name())
         .extend_pairs(wanted.mute.0.then_some(("mute", "1")))
@@ -87,10 +94,14 @@ async fn play(
     };
     let text = blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
-        Ok(playlist(&shared.footage(&site, &stream), &growing, range, &player, now)?)
+        Ok(playlist(&shared.footage(&site, &stream, sight), &growing, range, &player, now)?)
     })
     .await?;
     let headers =
         [(header::CONTENT_TYPE, "application/vnd.apple.mpegurl"), (header::CACHE_CONTROL, "no-cache")];
-    Ok((headers, Extension(AuditDetails::of_footage(range.0, range.1)), text).into_response())
+    let note = AuditDetails::new(format!(
+        "the playlist from {}; pictures have records of their own",
+        rfc3339(range.0)
+    ));
+    Ok((headers, Extension(note), text).into_response())
 }

@@ -5,7 +5,7 @@
 
 use std::io::Cursor;
 
-use access::Caller;
+use access::{Caller, Right};
 use api::footage::LengthQuery;
 use axum::Extension;
 use axum::extract::{Path, Query, State};
@@ -19,6 +19,7 @@ use wire::{SegmentNumber, UnixMicros};
 use super::PlayerQuery;
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{StreamQuery, resolve_stream};
+use crate::guard::sight;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::ApiError;
 use crate::http::slots::Slot;
@@ -62,7 +63,7 @@ pub(super) async fn get_segment_header(
         let first = LengthQuery { fragments: Some(1), ..LengthQuery::default() };
         let _slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
         let segment = blocking(&shared, move |shared| {
-            with_segment(shared, &address, &stream, &start, |stored| {
+            with_segment(shared, &caller, &address, &stream, &start, |stored| {
                 Ok(stored.to_convert(start.start_us, &first, wanted.mute.0)?)
             })
         });
@@ -71,7 +72,7 @@ pub(super) async fn get_segment_header(
     }
     let is_unchanged = start.start_us.is_none() && !wanted.mute.0;
     let body = blocking(&shared, move |shared| {
-        with_segment(shared, &address, &stream, &start, |stored| match is_unchanged {
+        with_segment(shared, &caller, &address, &stream, &start, |stored| match is_unchanged {
             true => Ok(stored.header()?.data),
             false => Ok(stored.init_segment(wanted.mute.0)?),
         })
@@ -106,7 +107,7 @@ pub(super) async fn get_segment(
     let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     if wanted.h264.0 || wanted.keyframes.0 {
         let segment = blocking(&shared, move |shared| {
-            with_segment(shared, &address, &stream, &start, |stored| {
+            with_segment(shared, &caller, &address, &stream, &start, |stored| {
                 Ok(stored.to_convert(start.start_us, &length, wanted.mute.0)?)
             })
         });
@@ -120,7 +121,7 @@ pub(super) async fn get_segment(
         return Ok(send(segment.media_segment(), slot, &request));
     }
     blocking(&shared, move |shared| {
-        with_segment(shared, &address, &stream, &start, |stored| {
+        with_segment(shared, &caller, &address, &stream, &start, |stored| {
             if start.start_us.is_none() && !wanted.mute.0 && length == LengthQuery::default() {
                 return send_unchanged(stored, slot, &request);
             }
@@ -132,16 +133,18 @@ pub(super) async fn get_segment(
 
 fn with_segment<T>(
     shared: &ApiState,
+    caller: &Caller,
     (site, camera, origin, number): &Address,
     stream: &StreamQuery,
     start: &StartQuery,
     work: impl FnOnce(&StoredSegment<'_>) -> Result<T, ApiError>,
 ) -> Result<T, ApiError> {
+    let sight = sight::sight(caller, Right::View, (site, camera))?;
     let (site, stream) = resolve_stream(shared, site, camera, stream)?;
     let origin = origin.parse().map_err(|error| ApiError::invalid("origin", error))?;
     let number = number.parse().map_err(|error| ApiError::invalid("number", error))?;
     work(&StoredSegment::find(
-        &shared.footage(&site, &stream),
+        &shared.footage(&site, &stream, sight),
         origin,
         SegmentNumber(number),
         start.start_us,

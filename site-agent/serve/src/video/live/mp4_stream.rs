@@ -12,15 +12,17 @@ use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
+use media::read::fragment_info;
 use playback::live::Viewer;
 use serde::Deserialize;
 use utoipa::IntoParams;
+use wire::UnixMicros;
 
 use crate::context::app::{App, blocking};
 use crate::context::params::{StreamQuery, resolve_stream};
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::slots::Slots;
-use crate::viewing::admission::Admission;
+use crate::viewing::admission::{Admission, Watch};
 
 /// How long to wait for a segment to start before responding with an error.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -69,6 +71,7 @@ pub(super) async fn watch_live(
     let slot = slots.take(&caller, Duration::ZERO).await?;
     let (site, stream) =
         blocking(&shared, move |shared| resolve_stream(shared, &site, &camera, &stream)).await?;
+    let mut watch = admission.check(&site, stream.camera(), None).await?;
     let waiting = tokio::time::timeout(
         PATIENCE,
         Viewer::join(shared.live_footage(), site.clone(), stream.clone(), source.or(recorder)),
@@ -77,16 +80,26 @@ pub(super) async fn watch_live(
         let detail = "the camera isn't being recorded at the moment; the timeline says why";
         return Err(ApiError::new(ErrorKind::NotLive, detail));
     };
-    admission.check(&site, stream.camera()).await?;
+    for part in &first {
+        deliver(&mut watch, part).await?;
+    }
     let withdrawn = async move {
         let _slot = slot;
         admission.until_revoked(&site, stream.camera(), None).await;
     };
     let first = futures::stream::iter(first.into_iter().map(Ok::<_, Infallible>));
-    let rest = futures::stream::unfold(viewer, |mut viewer| async move {
-        viewer.next().await.map(|data| (Ok(data), viewer))
+    let rest = futures::stream::unfold((viewer, watch), |(mut viewer, mut watch)| async move {
+        let part = viewer.next().await?;
+        deliver(&mut watch, &part).await.ok()?;
+        Some((Ok(part), (viewer, watch)))
     });
     let body = Body::from_stream(first.chain(rest).take_until(withdrawn));
     let headers = [(header::CONTENT_TYPE, "video/mp4"), (header::CACHE_CONTROL, "no-store")];
     Ok((headers, body).into_response())
+}
+
+async fn deliver(watch: &mut Watch, part: &[u8]) -> Result<(), ApiError> {
+    // The header has no pictures.
+    let Ok(info) = fragment_info(part) else { return Ok(()) };
+    watch.deliver(UnixMicros(info.first_arrival_us), UnixMicros(info.end_us)).await
 }

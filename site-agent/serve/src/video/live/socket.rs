@@ -20,7 +20,7 @@ use super::tiles;
 use crate::context::app::{ApiState, App, blocking};
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::slots::Slots;
-use crate::viewing::admission::{Admission, CHECK_INTERVAL, SESSION_ENDED};
+use crate::viewing::admission::{Admission, CHECK_INTERVAL, SESSION_ENDED, Watch};
 
 const CONNECTIONS_MAX: usize = 128;
 const CONNECTIONS_PER_CALLER_MAX: usize = 32;
@@ -28,6 +28,8 @@ const TILES_MAX: usize = 16;
 /// Of one camera.
 const STREAMS_MAX: usize = 8;
 const REQUEST_BYTES_MAX: usize = 1024;
+/// A tile begins at the last keyframe. For the audit log, its later pictures are of the time at which they are sent.
+const FIRST_PICTURE_AGE_MAX: Duration = Duration::from_secs(15);
 /// A client that takes no message for this long is disconnected.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -65,7 +67,7 @@ pub(super) async fn watch_cameras(
 ) -> Result<Response, ApiError> {
     let slot = limits.connections.take(&caller, Duration::ZERO).await?;
     let (cameras, tiles) = (BTreeMap::new(), StreamMap::new());
-    let viewer = Viewer { shared, admission, cameras, tiles };
+    let viewer = Viewer { shared, admission, cameras, watches: BTreeMap::new(), tiles };
     let upgrade = upgrade.max_message_size(REQUEST_BYTES_MAX).max_frame_size(REQUEST_BYTES_MAX);
     Ok(upgrade.read_buffer_size(REQUEST_BYTES_MAX).on_upgrade(|socket| async move {
         on_behalf_of(caller.name().into(), viewer.serve(socket)).await;
@@ -77,6 +79,7 @@ struct Viewer {
     shared: Arc<ApiState>,
     admission: Admission,
     cameras: BTreeMap<TileId, (SiteId, String)>,
+    watches: BTreeMap<TileId, Watch>,
     tiles: StreamMap<TileId, ReceiverStream<TileMessage>>,
 }
 
@@ -90,7 +93,7 @@ impl Viewer {
                     Some(Ok(_)) => continue,
                     Some(Err(_)) | None => return,
                 },
-                Some((tile, message)) = self.tiles.next() => vec![encode(tile, message)],
+                Some((tile, message)) = self.tiles.next() => vec![self.deliver(tile, message).await],
                 _ = checks.tick() => self.check_rights().await,
             };
             for message in messages {
@@ -131,13 +134,14 @@ impl Viewer {
         }
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         wire::id::check_slug(&camera).map_err(|error| ApiError::invalid("camera", error))?;
-        self.admission.check(&site, &camera).await?;
+        let watch = self.admission.check(&site, &camera, None).await?;
         let known = blocking(&self.shared, |shared| Ok(shared.known())).await?;
         let of_camera = known.into_iter().filter(|(at, stream)| *at == site && stream.camera() == camera);
         let streams: Vec<_> = of_camera.map(|(_, stream)| stream).take(STREAMS_MAX).collect();
         if streams.is_empty() {
             return Err(ApiError::new(ErrorKind::UnknownCamera, format!("{site}/{camera} is unknown")));
         }
+        self.watches.insert(tile, watch);
         self.cameras.insert(tile, (site.clone(), camera));
         let subscription =
             Subscription { tile, site, streams, preferences, viewer: current_caller().to_string() };
@@ -146,7 +150,20 @@ impl Viewer {
         Ok(())
     }
 
+    async fn deliver(&mut self, tile: TileId, message: TileMessage) -> Message {
+        if let (TileMessage::Video { epoch, .. }, Some(watch)) = (&message, self.watches.get_mut(&tile)) {
+            let now = wire::clock::wall();
+            let from = Some(now.min(*epoch)).filter(|first| now.since(*first) < FIRST_PICTURE_AGE_MAX);
+            if let Err(error) = watch.deliver(from.unwrap_or(now), now).await {
+                self.stop(tile);
+                return refusal(tile, &error);
+            }
+        }
+        encode(tile, message)
+    }
+
     fn stop(&mut self, tile: TileId) {
+        self.watches.remove(&tile);
         self.cameras.remove(&tile);
         self.tiles.remove(&tile);
     }
@@ -157,7 +174,7 @@ impl Viewer {
         }
         let mut messages = vec![text(&LiveEvent::Alive)];
         for (tile, (site, camera)) in self.cameras.clone() {
-            if let Err(error) = self.admission.check(&site, &camera).await {
+            if let Err(error) = self.admission.check(&site, &camera, None).await {
                 self.stop(tile);
                 messages.push(refusal(tile, &error));
             }

@@ -157,7 +157,7 @@ fn recording(name: &str, site: &SiteRecording) -> Vec<Problem> {
 
 fn camera(site: &str, camera: &CameraRecording) -> Option<Problem> {
     let (kind, what, why) = match camera.recorder() {
-        CurrentRecorder::Site => return None,
+        CurrentRecorder::Site | CurrentRecorder::NotScheduled => return None,
         CurrentRecorder::Standby(host) => {
             (Kind::StandbyRecords, format!("is recorded by standby {host}"), "")
         }
@@ -184,7 +184,8 @@ fn add_standbys_reason(problem: &mut Problem, hub: &HubStatus) {
 /// A camera's main stream is covered by [`camera`].
 fn additional_stream(name: &str, state: &str, detail: &str) -> Option<Problem> {
     let what = || format!("stream {name} is not recorded, it is {}", state.replace('_', " "));
-    (state != "recording").then(|| Problem::new(Kind::StreamNotRecorded, name, what(), detail))
+    (state != "recording" && state != super::NOT_SCHEDULED)
+        .then(|| Problem::new(Kind::StreamNotRecorded, name, what(), detail))
 }
 
 /// `stream` is `SITE/CAMERA/STREAM`.

@@ -18,7 +18,9 @@ pub(super) fn problems(site: &str, exceptions: &[SettingException], now: UnixMic
     if !delayed.is_empty() {
         let due = delayed.iter().filter_map(|one| one.due_us).min().filter(|due| *due > now);
         let when = due.map(|due| format!(" in {}", human::duration(due.since(now)))).unwrap_or_default();
-        let what = format!("site {site} will shorten its retention{when}");
+        let is_of_hours = delayed.iter().all(|one| one.key.ends_with("hours"));
+        let deed = if is_of_hours { "record in fewer hours" } else { "shorten its retention" };
+        let what = format!("site {site} will {deed}{when}");
         problems.push(Problem::about(Kind::RetentionShortens, site, what, &reasons(&delayed)));
     }
     if !refused.is_empty() {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Accounts, GRANTS_MAX, User};
-use crate::grant::{Grant, Scope};
+use crate::grant::{Grant, Role, Scope};
 use crate::second_factor::SecondFactor;
 
 impl Accounts {
@@ -55,9 +55,11 @@ impl Accounts {
         users.map(ToString::to_string).chain(tokens.map(crate::Principal::name_of_token)).collect()
     }
 
-    /// For a hub that has forgotten a part of its past, in which sessions may have ended and the administrator's link been used.
+    /// For a hub that has forgotten a part of its past, in which sessions and approvals may have ended, approvers' accounts
+    /// been changed, and the administrator's link been used.
     pub fn end_sessions_and_link(&mut self) {
         (self.session_key, self.admin_link) = (None, None);
+        self.approvals.forget_all_but_rules();
     }
 
     /// Only those that give somebody a role. The others also choose who gets a site's alerts.
@@ -138,5 +140,11 @@ fn common(one: &Grant, other: &Grant) -> Option<Grant> {
         (one, other) if one == other => one.clone(),
         _ => return None,
     };
-    Some(Grant { role: one.role.min(other.role), scope, export: one.export && other.export })
+    let (role, limits) = (one.role.min(other.role), one.limits.common(&other.limits)?);
+    (role != Role::Auditor || one.role == other.role).then_some(Grant {
+        role,
+        scope,
+        export: one.export && other.export,
+        limits,
+    })
 }

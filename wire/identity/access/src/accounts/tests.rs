@@ -9,6 +9,7 @@ use crate::name::LabelName;
 use crate::second_factor::{RightCode, TotpSecret};
 use crate::secret::Secret;
 
+mod approvals;
 mod closing;
 
 const NOW: UnixMicros = UnixMicros(1_700_000_000_000_000);
@@ -27,7 +28,7 @@ fn password() -> PasswordHash {
 }
 
 fn viewer_of(scope: Scope) -> Grant {
-    Grant { role: Role::Viewer, scope, export: false }
+    Grant::new(Role::Viewer, scope, false)
 }
 
 /// A hub with the administrator `ada`.
@@ -102,11 +103,7 @@ fn rights_apply_only_within_the_scope_of_their_grant() {
     let region = LabelName::new("region").unwrap();
     let labels = BTreeMap::from([(region.clone(), "north".to_owned())]);
     accounts.apply(NOW, &AccountCommand::SetLabels { site: site("shop-2"), labels }).unwrap();
-    let operator = Grant {
-        role: Role::Operator,
-        scope: Scope::Label { name: region, value: "north".to_owned() },
-        export: true,
-    };
+    let operator = Grant::new(Role::Operator, Scope::Label { name: region, value: "north".to_owned() }, true);
     let grants = [viewer_of(Scope::Sites([site("shop-1")].into())), operator];
     let caller = Caller::new("bob", &grants, Arc::new(accounts));
     let rights = |site: &SiteId| {
@@ -144,8 +141,7 @@ fn a_site_learns_who_may_sign_in_there_and_nothing_else() {
         let set = AccountCommand::SetAccessCode { site: self::site(site), user: name("vic"), code };
         accounts.apply(NOW, &set).unwrap();
     }
-    let access =
-        AccessCodeRecord { user: name("vic"), hash: code, role: Role::Viewer, export: false, created: None };
+    let access = AccessCodeRecord::new(name("vic"), code, vec![viewer_of(Scope::All)], None).unwrap();
     assert_eq!(accounts.access_to(&shop), [access]);
     assert_eq!(accounts.access_to(&site("shop-2")), [], "he has no role there");
     accounts.apply(NOW, &AccountCommand::RemoveUser { user: name("vic") }).unwrap();
@@ -170,7 +166,7 @@ fn a_token_for_events_posts_at_its_sites_and_does_nothing_else() {
         assert!(!till.may(right, &ours) && !till.has_right_at_any_site(right), "{right:?}");
     }
     let posts = |role| {
-        let grants = [Grant { role, scope: Scope::All, export: true }];
+        let grants = [Grant::new(role, Scope::All, true)];
         Caller::new("bob", &grants, Arc::default()).may(Right::PostEvents, &ours)
     };
     assert_eq!([Role::Viewer, Role::Operator, Role::Administrator].map(posts), [false, true, true]);

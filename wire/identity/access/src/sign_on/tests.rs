@@ -18,7 +18,7 @@ fn identity(subject: &str) -> ProviderIdentity {
 }
 
 fn role(role: Role) -> Vec<Grant> {
-    vec![Grant { role, scope: Scope::All, export: false }]
+    vec![Grant::new(role, Scope::All, false)]
 }
 
 fn person(subject: &str, address: &str, is_verified: bool, groups: GroupGrants) -> ProviderUser {

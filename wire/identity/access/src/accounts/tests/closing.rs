@@ -66,7 +66,7 @@ fn removed_accounts_and_tokens_go_also_if_their_names_are_in_use_again_and_later
 
 #[test]
 fn an_account_keeps_only_the_rights_that_it_has_in_both_states() {
-    let operator = |scope, export| Grant { role: Role::Operator, scope, export };
+    let operator = |scope, export| Grant::new(Role::Operator, scope, export);
     let (was, more) = (vec![operator(sites(&["a", "b"]), true)], vec![Grant::administrator()]);
     let backup = after(&with_administrator(), NOW, [create("bob", was.clone())]);
     for (later, left) in [

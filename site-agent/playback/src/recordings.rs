@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use access::Sight;
 use archive::coverage::{RecordingCompleteness, Span, SpanKind};
 use archive::timeline::{MisdatedFootage, Timeline};
 use media::proof::{MIN_DURATION, fragment_times};
 use media::read::fragment_info;
 use wire::{LedgerId, SegmentNumber, UnixMicros, proto};
 
-use super::playlist::{File, Fragment, Recording};
 use crate::edges::distinct_starts;
 use crate::footage::StreamFootage;
+use crate::playlist::{File, Fragment, Recording};
 
 /// An unfinished segment without a new fragment for this long is listed to its end: its recorder may have died.
 const ABANDONED_AFTER: Duration = Duration::from_secs(5);
@@ -82,6 +83,14 @@ fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Res
         for (fragment, name) in fragments.iter_mut().zip(names) {
             fragment.alias = (name != fragment.start).then_some(name);
         }
+        let (all, mut has_key) = (fragments.len(), true);
+        fragments.retain(|fragment| {
+            has_key = (has_key || fragment.key) && footage.sight.covers((fragment.start, fragment.end));
+            has_key
+        });
+        if fragments.is_empty() && all > 0 {
+            continue;
+        }
         let is_open = is_open && wire::clock::wall().since(span.end) < ABANDONED_AFTER;
         let by_standby = footage.others.is_standby(ledger.origin);
         let time_error_us = timeline.time_error_us(span.start, span.end);
@@ -138,4 +147,25 @@ fn unfinished(
         })
     });
     Some((blake3::hash(&tails.read(ledger, number, 0)?).into(), fragments.collect::<Option<_>>()?))
+}
+
+/// Footage begins at the keyframe before a range, and ends with a whole fragment. This is the part of the range for which
+/// those are in sight.
+pub(crate) fn range_in_sight(
+    footage: &StreamFootage<'_>,
+    range: (UnixMicros, UnixMicros),
+) -> archive::Result<(UnixMicros, UnixMicros)> {
+    if footage.sight.is_unlimited() {
+        return Ok(range);
+    }
+    let extent = |footage: &StreamFootage<'_>| -> archive::Result<_> {
+        let fragments = recordings(footage, range)?.into_iter().flat_map(|recording| recording.fragments);
+        Ok(fragments.map(|one| (one.start, one.end)).reduce(|all, one| (all.0.min(one.0), all.1.max(one.1))))
+    };
+    let whole = extent(&StreamFootage { sight: Sight::unlimited(), ..footage.clone() })?;
+    let Some((seen, whole)) = extent(footage)?.zip(whole) else { return Ok(range) };
+    // A gap at either end stays a part of the range.
+    let from = if seen.0 > whole.0 { range.0.max(seen.0) } else { range.0 };
+    let to = if seen.1 < whole.1 { range.1.min(seen.1) } else { range.1 };
+    Ok(if from < to { (from, to) } else { range })
 }

@@ -1,0 +1,92 @@
+//! What sites will really make of a new retention and of new hours, and from when. Pure.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use api::status::{AppliedRetention, human};
+use catalog::SiteHours;
+use catalog::keep::SiteKeep;
+use catalog::settings::SiteSettings;
+use custody::retention::at_sites::Knowledge;
+use custody::retention::kept_longer::days;
+use wire::SiteId;
+
+use super::draft::Planned;
+use super::findings::Notes;
+use super::present::Present;
+
+/// `new_floor` is that of the sites that haven't joined.
+pub(super) fn notes(planned: &Planned, known: &Knowledge, new_floor: Duration) -> Notes {
+    let (state, none, mut notes) = (known.state, SiteSettings::default(), Notes::default());
+    for change in planned.sites() {
+        let (site, id) = (Present::of(state, &change.site), &change.site);
+        let before = state.fleet().site_settings(id).map_or(&none, |(_, settings)| settings);
+        let after = change.plan.as_ref().map_or(&none, |plan| &plan.resolved.site);
+        let applied = known.links.get(id).and_then(|link| link.outlook.retention.as_ref());
+        let ([was, is], hours) = ([before, after].map(SiteKeep::of), SiteHours::of(after));
+        if site.has_joined() && (was.keeps_more_than(&is) || SiteHours::of(before).records_more_than(&hours))
+        {
+            let when = match applied {
+                Some(applied) => {
+                    human::duration(state.shorten_after().max(Duration::from_secs(applied.delay_s)))
+                }
+                None => "their own delay, which is usually a day".to_owned(),
+            };
+            notes.add(
+                format!("these sites keep and record what they do now, and apply the change after {when}"),
+                id,
+            );
+        }
+        let named =
+            applied.iter().flat_map(|applied| &applied.limits).filter_map(|limit| limit.camera.as_ref());
+        let cameras: BTreeSet<_> =
+            is.cameras.keys().chain(named).map(|camera| Some(camera.as_str())).chain([None]).collect();
+        for camera in cameras {
+            let [old, new] = [&was, &is].map(|keep| camera.map_or(keep.others, |id| keep.of_camera(id)).days);
+            let Some(asked) =
+                new.filter(|_| old != new).map(|days| Duration::from_secs_f64(f64::from(days) * 86_400.0))
+            else {
+                continue;
+            };
+            let note = match applied {
+                Some(applied) => other_limit(applied, (id, camera), asked),
+                None if site.has_joined() => {
+                    Some("these haven't said whether their site.toml allows the new limit".to_owned())
+                }
+                None => (asked < new_floor).then(|| {
+                    instead(new_floor, asked, "vault.site_keep_days_min in hub.toml when they join")
+                }),
+            };
+            note.into_iter().for_each(|note| {
+                notes.add(note, camera.map_or_else(|| id.to_string(), |camera| format!("{id}/{camera}")))
+            });
+        }
+        let in_file = site.mirror.iter().flat_map(|mirror| mirror.catalog.in_file.keys());
+        for camera in in_file.filter(|camera| SiteHours::of(before).records_more_of(Some(camera), &hours)) {
+            notes.add(
+                "site.toml defines these cameras, so the hub's hours don't apply to them",
+                format_args!("{id}/{camera}"),
+            );
+        }
+    }
+    notes
+}
+
+fn other_limit(
+    applied: &AppliedRetention,
+    (site, camera): (&SiteId, Option<&str>),
+    asked: Duration,
+) -> Option<String> {
+    let stated =
+        applied.of(site.as_str(), camera).filter(|limit| limit.in_file).and_then(|limit| limit.keep_s);
+    let (kept_s, key) = stated
+        .map_or((applied.floor_s.max(asked.as_secs()), "fleet.keep_days_min"), |stated| {
+            (stated, "keep_days_max")
+        });
+    (kept_s != asked.as_secs())
+        .then(|| instead(Duration::from_secs(kept_s), asked, &format!("{key} in their own site.toml")))
+}
+
+fn instead(kept: Duration, asked: Duration, key: &str) -> String {
+    format!("these will keep {} instead of {}, because of {key}", days(kept), days(asked))
+}

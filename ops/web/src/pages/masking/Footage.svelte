@@ -1,0 +1,52 @@
+<!-- @component The whole picture of a camera's main stream at a time, which advances while it plays. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { cameraUrl, sentence } from '../../lib/api';
+  import { RecordedPlayer, type PictureState } from '../../player/recorded-player';
+  import { t } from '../../texts';
+
+  interface Props {
+    site: string;
+    camera: string;
+    at: number;
+    end: number;
+    playing: boolean;
+    children: Snippet;
+  }
+  let { site, camera, at = $bindable(), end, playing = $bindable(), children }: Props = $props();
+
+  const TICK_MS = 40;
+  let h264 = $state<1>();
+  let shown = $state<PictureState>('loading');
+  let refusal = $state<string>();
+  let videoWidth = $state(0);
+  let videoHeight = $state(0);
+  const isEmpty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable');
+
+  function play(video: HTMLVideoElement) {
+    const player = new RecordedPlayer(video, cameraUrl(site, camera, 'hls.m3u8'), { mute: 1, h264 });
+    let lastMs = performance.now();
+    const timer = setInterval(() => {
+      const [elapsedMs, speed] = [performance.now() - lastMs, +(playing && shown !== 'loading')];
+      lastMs += elapsedMs;
+      at = Math.min(end, at + Math.round(speed * elapsedMs * 1000));
+      playing &&= at < end;
+      [shown, refusal] = [player.follow(at, speed, true), player.refusal];
+      if (shown === 'undecodable') h264 = 1;
+    }, TICK_MS);
+    return () => {
+      clearInterval(timer);
+      player.close();
+    };
+  }
+</script>
+
+<span
+  class="picture still"
+  aria-busy={shown === 'loading'}
+  style:--ratio={videoHeight ? videoWidth / videoHeight : undefined}
+>
+  <video hidden={isEmpty} muted playsinline aria-hidden="true" bind:videoWidth bind:videoHeight {@attach play}></video>
+  {#if isEmpty || refusal}<small>{refusal ? sentence(refusal) : t.common.noPicture}</small>{/if}
+  {@render children()}
+</span>

@@ -1,0 +1,80 @@
+//! Asks what a caller may see of a camera, and puts a refusal into words.
+
+use access::{Caller, Right, Sight};
+use api::footage::{Job, rfc3339};
+use wire::text::excerpt;
+use wire::{SiteId, UnixMicros};
+
+use crate::guard::auth::forbidden;
+use crate::http::error::{ApiError, ErrorKind};
+
+type Period = (UnixMicros, UnixMicros);
+/// A site and its camera, as a request names them.
+type Named<'a> = (&'a str, &'a str);
+
+/// Whoever has one may watch the camera live.
+pub fn sight(caller: &Caller, right: Right, camera: Named<'_>) -> Result<Sight, ApiError> {
+    sight_at(caller, right, camera, wire::clock::wall())
+}
+
+pub(crate) fn sight_at(
+    caller: &Caller,
+    right: Right,
+    (site, camera): Named<'_>,
+    now: UnixMicros,
+) -> Result<Sight, ApiError> {
+    let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
+    caller.sight(right, &site, camera, now).ok_or_else(|| match caller.may(right, &site) {
+        true => forbidden(caller, &format!("{} camera {site}/{}", right.verb(), excerpt(camera))),
+        false => forbidden(caller, &format!("{} site {site}", right.verb())),
+    })
+}
+
+/// Fails unless all of the range is in sight that has passed.
+pub(crate) fn of_whole(
+    caller: &Caller,
+    right: Right,
+    camera: Named<'_>,
+    (from, to): Period,
+) -> Result<Sight, ApiError> {
+    let sight = sight(caller, right, camera)?;
+    match sight.covers((from, to.min(wire::clock::wall()).max(from))) {
+        true => Ok(sight),
+        false => Err(out_of_sight(caller, right, camera, &sight)),
+    }
+}
+
+/// Fails if nothing of the range may be viewed.
+pub(crate) fn of_part(caller: &Caller, camera: Named<'_>, range: Period) -> Result<Sight, ApiError> {
+    let sight = sight(caller, Right::View, camera)?;
+    let has_part = sight.is_unlimited() || sight.parts_of(range).next().is_some();
+    if has_part { Ok(sight) } else { Err(out_of_sight(caller, Right::View, camera, &sight)) }
+}
+
+/// Fails unless the caller could make this export now. Returns the sight of each of its cameras.
+pub(crate) fn of_export(caller: &Caller, job: &Job) -> Result<Vec<(String, Sight)>, ApiError> {
+    let of = |(camera, range): (String, Period)| {
+        of_whole(caller, Right::Export, (job.site.as_str(), &camera), range).map(|sight| (camera, sight))
+    };
+    job.footage().into_iter().map(of).collect()
+}
+
+fn out_of_sight(caller: &Caller, right: Right, (site, camera): Named<'_>, sight: &Sight) -> ApiError {
+    let period = |(from, to): &Period| match *to > wire::clock::wall() {
+        true => format!("since {}", rfc3339(*from)),
+        false => format!("from {} to {}", rfc3339(*from), rfc3339(*to)),
+    };
+    let (who, camera, verb) = (caller.name(), excerpt(camera), right.name());
+    let limit = match sight.periods() {
+        [] => format!("{who} may not {verb} recordings of {site}/{camera}"),
+        all => format!(
+            "{who} may {verb} {site}/{camera} only {}",
+            Vec::from_iter(all.iter().map(period)).join(" and ")
+        ),
+    };
+    let advice = match caller.has_approvers() {
+        false => "",
+        true => "; ask for more under Approvals, or with `holdfast approval ask`",
+    };
+    ApiError::new(ErrorKind::Forbidden, limit + advice)
+}
