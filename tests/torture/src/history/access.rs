@@ -35,8 +35,10 @@ fn session(node: &Daemon, user: &str) -> anyhow::Result<String> {
 
 /// Returns its session. It is appointed every time, since restores and new disks undo that.
 fn appoint_approver(node: &Daemon) -> anyhow::Result<String> {
-    node.change(|text| text.replace("#approvers = []", &format!("approvers = [\"{APPROVER}\"]")))?;
-    node.signal("HUP")?;
+    if std::fs::read_to_string(&node.config)?.contains("#approvers") {
+        node.change(|text| text.replace("#approvers = []", &format!("approvers = [\"{APPROVER}\"]")))?;
+        node.signal("HUP")?;
+    }
     let account =
         json!({ "user": APPROVER, "password": PASSWORD, "grants": [{ "role": "auditor", "scope": "all" }] });
     let _ = node.post("/users", &account); // it may exist

@@ -17,12 +17,12 @@ use crate::viewing_copies::finished;
 const RANGE: (f64, f64) = (9.5, 22.5);
 
 /// A white square crosses a grey picture and returns, every four seconds. It moves by its own width in a quarter of a second.
-fn crossing(width: u16, height: u16, b_frames: u8) -> Clip {
+fn crossing(codec: VideoCodec, width: u16, height: u16, b_frames: u8) -> Clip {
     let source = format!(
         "color=gray:{width}x{height}:25:d={SECONDS}[a];color=white:{0}x{0}:25[b];[a][b]overlay=W*(0.85-0.4*abs(mod(t\\,4)-2)):H/2:shortest=1",
         width / 10
     );
-    Clip::of(VideoCodec::H264, &source, (width, height), b_frames)
+    Clip::of(codec, &source, (width, height), b_frames)
 }
 
 fn order(mode: &str) -> Value {
@@ -63,10 +63,20 @@ async fn make(server: &Server, mode: &str) -> (String, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_masked_copy_hides_a_moving_marker_across_a_gap_b_frames_and_a_change_of_size() {
+    mask_and_verify(VideoCodec::H264).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a second codec"]
+async fn so_does_a_masked_copy_of_h265() {
+    mask_and_verify(VideoCodec::H265).await;
+}
+
+async fn mask_and_verify(codec: VideoCodec) {
     let (scene, Workshop { ours, theirs, .. }) = (Scene::empty().await, Workshop::open().await);
     scene.archive.set_signer(ours.recorder.signer.clone());
     let mut a = scene.open(A, 0.0).await;
-    for (start, clip) in [(0.0, crossing(320, 180, 0)), (20.0, crossing(400, 300, 2))] {
+    for (start, clip) in [(0.0, crossing(codec, 320, 180, 0)), (20.0, crossing(codec, 400, 300, 2))] {
         let mut outputs =
             clip.send_as(&mut a, at(start), &SendOptions { sound: Some(7), ..SendOptions::default() });
         outputs.extend(a.cut());
