@@ -137,7 +137,8 @@ fn a_sale_is_one_event_wherever_and_however_often_it_is_posted() {
         at_hub.expect(201, "at-hub")?;
         let audited = hub.get("/audit?action=postEvent")?;
         let records = audited["records"].as_array().context("no records")?;
-        ensure!(records.iter().filter(|record| record["outcome"] == "done").count() == 1, "{audited:#}");
+        let own = records.iter().filter(|record| record["reported_by"].is_null());
+        ensure!(own.filter(|record| record["outcome"] == "done").count() == 1, "{audited:#}");
         rig.kill_hub()?;
         rig.start_agent(0)?;
         at_site.expect(200, "first")?;
