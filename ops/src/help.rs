@@ -20,7 +20,17 @@ pub const GROUPS: &[Group] = &[
     },
     Group {
         task: "Manage sites",
-        commands: &["site", "camera", "apply", "fleet", "update", "gateway", "revoke", "restore"],
+        commands: &[
+            "site",
+            "camera",
+            "apply",
+            "fleet",
+            "update",
+            "gateway",
+            "revoke",
+            "restore",
+            "encryption",
+        ],
     },
     Group { task: "Hand over footage", commands: &["events", "export", "case", "fetch", "verify", "ca"] },
     Group {

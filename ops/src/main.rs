@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use ops::commands::{
-    account, alert, approval, audit, ca, cameras, case, coverage, deletions, disk, drill, events, export,
-    fetch, fleet, gaps, gateway, hold, login, node, pair, pairs, plan, reconcile, report, requests, restore,
-    retention, review, scrub, shell_help, site, status, store, trial, update, vault, verify, why,
+    account, alert, approval, audit, ca, cameras, case, coverage, deletions, disk, drill, encryption, events,
+    export, fetch, fleet, gaps, gateway, hold, login, node, pair, pairs, plan, reconcile, report, requests,
+    restore, retention, review, scrub, shell_help, site, status, store, trial, update, vault, verify, why,
 };
 
 /// Manage Holdfast, which records cameras at sites and keeps a copy at a hub
@@ -139,6 +139,9 @@ enum Command {
     /// Ask to see recordings, or approve that as the second person
     #[command(subcommand)]
     Approval(approval::ApprovalCommand),
+    /// Set up encryption at sites, and confirm their addresses
+    #[command(subcommand)]
+    Encryption(encryption::EncryptionCommand),
     /// Show who did what, and who viewed which footage
     Audit(audit::Args),
     /// Sign in to a hub
@@ -218,6 +221,7 @@ fn main() -> ExitCode {
         Command::Token(arguments) => arguments.run(),
         Command::Admin(arguments) => arguments.run(),
         Command::AccessCode(arguments) => arguments.run(),
+        Command::Encryption(arguments) => arguments.run(),
         Command::Approval(arguments) => arguments.run(),
         Command::Audit(arguments) => audit::run(&arguments),
         Command::Login(arguments) => arguments.run(),

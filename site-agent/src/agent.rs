@@ -34,6 +34,7 @@ use crate::clock_confirmation::Confirmer;
 use crate::colocated::{HostedSites, Recorders};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
 use crate::daemon::{self, AgentApiSources};
+use crate::encryption::Encryption;
 use crate::gateway::GatewayService;
 use crate::heartbeats::{HeartbeatBuilder, HeartbeatSender};
 use crate::hub_settings::HubSettings;
@@ -82,6 +83,8 @@ async fn run_until(
     let started = wire::clock::wall();
     let handover = ModuleHandover::new(agent.config.clone(), agent.modules.clone());
     let mut server = agent.start_recording().await?;
+    // After the recovery, so that the first survey has the last seconds before a power cut.
+    agent.cameras.encryption.start(&agent.workers);
     let around_events = agent.watch_event_footage(&server, started);
     let hub_clock = agent.hub.as_ref().map(|hub| hub.clock.clone());
     if let Some(hub) = hub_clock.clone() {
@@ -217,7 +220,8 @@ impl Agent {
         let camera_store =
             Arc::new(CameraStore::open(running.clone(), replication.clone(), settings, logins, identity));
         workers.spawn_until_shutdown("settings from the hub", |_| cameras::count_time(camera_store.clone()));
-        let cameras = CameraService::new(camera_store.clone());
+        let cameras =
+            CameraService::new(camera_store.clone(), Encryption::open(archive.clone(), running.clone()));
         if hub.is_some() {
             cameras.accept_handover().await?;
         }

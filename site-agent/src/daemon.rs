@@ -285,6 +285,7 @@ impl AgentApiSources {
             pairs: self.pairs.status(&self.statuses),
             partner_key: self.pairs.key_text(),
             settings: self.cameras.settings_report(),
+            encryption: self.cameras.encryption.status(),
             forecast: forecast.losses(),
             workers: self.workers.list(),
         }

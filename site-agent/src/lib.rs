@@ -16,6 +16,7 @@
 //! | [`join`] | makes this machine a site of a hub |
 //! | [`daemon`] | status page, metrics, and shutdown |
 //! | [`reload`] | reloads the configuration while the agent runs |
+//! | [`encryption`] | decides whether new footage is encrypted, and asks the hub for keys |
 //! | [`storage`] | opens the archive |
 //! | [`signing`] | gives it the keys that sign footage and exports |
 //! | [`startup`] | checks before the start, without changing anything |
@@ -31,6 +32,7 @@ mod clock_guard;
 pub mod colocated;
 pub mod config;
 pub mod daemon;
+pub mod encryption;
 pub mod gateway;
 pub mod heartbeats;
 pub mod hub_settings;

@@ -147,9 +147,17 @@ fn verify(rig: &Rig) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Opens an archive that its last user may not have released yet.
+/// Opens an archive that its last user may not have released yet. An encrypted one is read with its rig's recovery key.
 pub fn open(dir: &Path) -> anyhow::Result<Archive> {
-    Ok(open_vault(dir)?.for_recorder())
+    let archive = open_vault(dir)?.for_recorder();
+    if let Some(file) = dir
+        .ancestors()
+        .map(testbed::rig::recovery_key_file)
+        .find(|file| archive.has_encrypted() && file.exists())
+    {
+        archive.footage_keys().open_with(enroll::recovery_key::RecoveryKey::read(&file)?.hub_secret());
+    }
+    Ok(archive)
 }
 
 /// The same for a hub node's.

@@ -14,6 +14,7 @@ pub mod dial;
 pub mod discover;
 pub mod entry;
 pub mod expiry;
+pub mod footage_key;
 pub mod frame;
 pub mod gateway;
 pub mod holds;

@@ -9,6 +9,7 @@ mod compat;
 mod control;
 pub mod defaults;
 mod drill;
+mod encryption;
 mod machine;
 mod modules;
 mod openid;
@@ -90,6 +91,7 @@ pub struct HubConfig {
     /// Accounts with a password can do nothing until they have a second factor.
     pub requires_second_factor: bool,
     pub approvals: access::ApprovalRule,
+    pub recovery_fingerprint: Option<wire::footage_key::RecoveryFingerprint>,
     /// `None`: people sign in with passwords only.
     pub openid: Option<OpenIdConfig>,
     /// Who is told about problems, and how.
@@ -170,6 +172,7 @@ pub const HUB_SECTIONS: &[&str] = &[
     "drill[0]",
     "accounts",
     "approvals",
+    "encryption",
     "audit",
     "openid",
     "openid.group[0]",
@@ -225,6 +228,7 @@ struct HubFile {
     control: Option<ControlSection>,
     accounts: Option<AccountsSection>,
     approvals: Option<approvals::ApprovalsSection>,
+    encryption: Option<encryption::EncryptionSection>,
     audit: Option<AuditSection>,
     openid: Option<OpenIdSection>,
     alert: Option<Vec<AlertSection>>,
@@ -349,6 +353,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let alerts =
         AlertSections { alert, mail: file.mail, ping: file.ping, report: file.report }.check(&mut check);
     let requires_second_factor = check.flag(file.accounts.unwrap_or_default().require_second_factor, false);
+    let recovery_fingerprint = file.encryption.unwrap_or_default().check(&mut check);
     let approvals = file.approvals.unwrap_or_default().check(&mut check);
     let keep_days = file.audit.unwrap_or_default().keep_days;
     let keep_days = check.number("audit.keep_days", keep_days, defaults::AUDIT_KEEP_DAYS_RANGE);
@@ -375,6 +380,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             audit_keep,
             requires_second_factor,
             approvals,
+            recovery_fingerprint,
             openid,
             alerts,
             release,

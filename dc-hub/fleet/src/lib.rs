@@ -3,6 +3,7 @@
 //! | module | holds | never knows |
 //! |---|---|---|
 //! | [`fetch_requests`] | user requests for footage that only a site has | connections |
+//! | [`encryption`] | the hub's key for sites that encrypt, and who gets keys back | the format of their files |
 //! | [`plan`] | changes of many sites from one description | how a site applies its settings |
 //! | [`policies`] | the sites' replication policies | what is sent |
 //! | [`scrubs`] | scrubs of sites, requested at the hub | connections |
@@ -13,6 +14,7 @@
 //! | [`session_reports`] | sites whose footage reaches no node | why it doesn't |
 
 pub mod certificates;
+pub mod encryption;
 pub mod fetch_requests;
 pub mod plan;
 pub mod policies;

@@ -18,6 +18,7 @@ use custody::storage::Storage;
 use custody::storage::key_service::{self, KeyService};
 use custody::storage::upkeep::{self, Upkeep};
 use fleet::certificates::Certificates;
+use fleet::encryption;
 use fleet::plan::changes::{FleetApi, Surroundings};
 use fleet::plan::http as fleet_http;
 use fleet::updates::{self, Updates};
@@ -56,6 +57,7 @@ pub(crate) struct Services {
     pub(crate) cases: Cases,
     pub(crate) disks: DiskUpkeep,
     pub(crate) storage: Storage,
+    pub(crate) hub_keys: Arc<encryption::HubKeys>,
     pub(crate) store_keys: Arc<KeyService>,
     pub(crate) upkeep: Arc<Upkeep>,
     pub(crate) quorum: Quorum,
@@ -80,6 +82,7 @@ pub(crate) async fn start(
         cases,
         disks,
         storage,
+        hub_keys,
         store_keys,
         upkeep,
         quorum,
@@ -147,6 +150,7 @@ pub(crate) async fn start(
     let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
     let fetches = fetch_requests::HubFetches::start(node, requests, sites, storage);
     let more = more.layer(axum::Extension(issuers.clone()));
+    let more = more.merge(encryption::http::routes().with_state(hub_keys));
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
     let more = more.merge(fetch_requests::http::routes().with_state(fetches.clone()));
@@ -300,6 +304,7 @@ pub fn openapi_document() -> serde_json::Value {
         fetch_requests::http::routes().into_openapi(),
         provision::routes().into_openapi(),
         key_service::http::routes().into_openapi(),
+        encryption::http::routes().into_openapi(),
         scrubs::routes().into_openapi(),
         silences::routes().into_openapi(),
         report::http::routes().into_openapi(),

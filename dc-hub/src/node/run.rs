@@ -29,6 +29,7 @@ use decide::control::{LogFormat, NodeRole};
 use decide::standby::StandbyRunnerSettings;
 use decide::{HostId, PathId};
 use fleet::certificates::Certificates;
+use fleet::encryption::{HubKeys, KeyRelease};
 use fleet::fetch_requests::FetchRequests;
 use fleet::policies::SitePolicies;
 use fleet::session_reports;
@@ -166,6 +167,7 @@ async fn run_until(
     let is_connected = Arc::new(move |site: &_| sites.state(site).is_some_and(|site| site.connected));
     let keepers = Keepers::start(context, &storage, &cases, is_connected);
     let updates = Updates::start(context);
+    let hub_keys = HubKeys::start(context);
     let downlink = Downlink {
         intake: downlink.intake.with_positions(positions),
         keepers: Some(keepers.clone()),
@@ -224,11 +226,17 @@ async fn run_until(
         (peers.clone(), downlink.sites.clone()),
         |(peers, sites), _| Box::pin(session_reports::exchange(peers.clone(), sites.clone())),
     );
+    let viewed = hub.clone();
+    let downlink = Downlink {
+        key_release: Some(KeyRelease::start(hub_keys.clone(), Box::new(move || viewed.links()))),
+        ..downlink
+    };
     let retention = disk_upkeep.retention.clone();
     let services = routes::Services {
         cases,
         disks: disk_upkeep,
         storage: storage.clone(),
+        hub_keys,
         store_keys,
         upkeep: Upkeep::start(context, storage.clone(), Box::new(move |state| retention.is_told(state))),
         quorum,
@@ -371,6 +379,7 @@ impl Node {
             provisioning: Arc::default(),
             scrubs: Arc::default(),
             keepers: None,
+            key_release: None,
             storage: None,
             updates: None,
             quic: quic.clone(),

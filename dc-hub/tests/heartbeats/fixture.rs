@@ -179,6 +179,7 @@ impl Hub {
             provisioning: Arc::default(),
             scrubs: Arc::default(),
             keepers: None,
+            key_release: None,
             load: Default::default(),
             storage: None,
             updates: None,

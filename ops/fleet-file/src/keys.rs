@@ -37,7 +37,7 @@ pub(crate) const FOOTAGE: &[&str] = &[
 ];
 /// Besides [`FOOTAGE`].
 pub(crate) const SETTINGS: &[&str] =
-    &["time_zone", "hub_keep_days_max", "hub_keep_gb_max", "rate_mbit_max", "tier", "priority"];
+    &["time_zone", "hub_keep_days_max", "hub_keep_gb_max", "rate_mbit_max", "tier", "priority", "encrypt"];
 pub(crate) const CAMERA: &[&str] =
     &["name", "url", "sub_url", "onvif", "rate_mbit", "audio", "priority", "single_session", "transport"];
 pub(crate) const STREAM: &[&str] = &["name", "url", "transport", "quirks", "replicate", "rate_mbit"];
@@ -144,6 +144,7 @@ pub(crate) fn set_setting(settings: &mut FleetSettings, key: &str, value: Value<
         "hub_keep_gb_max" => settings.hub_keep_gb_max = Some(value.limit(GB_RANGE)?),
         "rate_mbit_max" => settings.site.rate_mbit_max = Some(value.decimal(RATE_MBIT_RANGE)?),
         "tier" => settings.site.tier = Some(value.word(TIERS)?),
+        "encrypt" => settings.site.encrypt = Some(value.flag()?),
         "priority" => settings.priority = Some(value.priority()?),
         _ => set_footage(&mut settings.site.footage, key, value)?,
     }

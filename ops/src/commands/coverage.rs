@@ -62,6 +62,13 @@ fn show(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
         let when = clock.show_range(other.from_us, other.to_us);
         let _ = writeln!(text, "ANOTHER DEVICE  {when}: its serial number is {found} instead of {expected}");
     }
+    for locked in &coverage.locked {
+        let _ = writeln!(
+            text,
+            "LOCKED  {}: it plays here once the hub has given its key back",
+            clock.show_range(locked.from_us, locked.to_us)
+        );
+    }
     text += &doubted_times(&coverage.clock, clock);
     text += &damage(&coverage.frames_lost, clock);
     print(&text)?;

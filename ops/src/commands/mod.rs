@@ -17,6 +17,7 @@ pub mod deletions;
 pub mod disk;
 mod drain;
 pub mod drill;
+pub mod encryption;
 pub mod events;
 pub mod export;
 pub mod fetch;

@@ -134,6 +134,7 @@ export const t = {
     /** Both of these, which look the same. */
     onlyAtSite: 'Only at the site',
     unknown: 'Not known yet',
+    locked: 'Locked',
     expired: 'Expired',
     not_scheduled: 'Not scheduled',
     elsewhere: 'On a node that is down',

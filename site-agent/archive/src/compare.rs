@@ -9,6 +9,7 @@ use std::time::Duration;
 use wire::proto::Segment;
 
 use crate::disk_calls::{DiskFile, Wait};
+use crate::footage_files::EncryptedSegment;
 
 /// Bytes read at a time.
 const PIECE: usize = 256 << 10;
@@ -64,13 +65,38 @@ fn compare(
     throttle: &mut dyn FnMut(usize, Duration) -> bool,
 ) -> io::Result<Option<bool>> {
     let file = DiskFile::open_with(path, File::options().read(true), Wait::AtLength)?;
-    if file.length()? != segment.bytes {
-        return Ok(Some(false));
+    forget_file(&file);
+    let hashed = match file.length()? == segment.bytes {
+        true => hash(&file, throttle),
+        false => noted_hash(&file, segment, throttle),
+    };
+    forget_file(&file);
+    match hashed {
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(Some(false)),
+        hashed => Ok(hashed?.map(|hash| hash.as_bytes().as_slice() == segment.hash)),
     }
-    forget_file(&file);
-    let hashed = hash(&file, throttle);
-    forget_file(&file);
-    Ok(hashed?.map(|hash| hash.as_bytes().as_slice() == segment.hash))
+}
+
+/// The hash that an encrypted file names, if all its checksums are right. Any other file is invalid data.
+fn noted_hash(
+    file: &DiskFile,
+    segment: &Segment,
+    throttle: &mut dyn FnMut(usize, Duration) -> bool,
+) -> io::Result<Option<blake3::Hash>> {
+    let is_complete = |found: &EncryptedSegment| {
+        found.is_whole && found.parts() > 0 && found.plain_bytes() == segment.bytes
+    };
+    let encrypted = EncryptedSegment::read(file)?.filter(is_complete).ok_or(io::ErrorKind::InvalidData)?;
+    let mut noted = None;
+    for part in 0..encrypted.parts() {
+        let began = wire::clock::now();
+        let (bytes, hash) = encrypted.check(file, part)?;
+        if !throttle(bytes, began.elapsed()) {
+            return Ok(None);
+        }
+        noted = Some(hash);
+    }
+    Ok(noted)
 }
 
 fn hash(

@@ -6,6 +6,7 @@
 //! | [`retention`] | what is deleted, when and why |
 //! | [`holds`] | what the hub has asked a site to keep |
 //! | [`scrub`] | re-reads everything regularly, and repairs damaged files |
+//! | [`footage_files`], [`decrypt`] | files with pictures or sound, which a site may encrypt; plain copies of them |
 //! | [`compare`] | compares a file with its entry |
 //! | [`live`], [`unfinished`] | segments that are being recorded |
 //! | [`coverage`], [`timeline`] | what was recorded when, and why not |
@@ -19,9 +20,11 @@
 
 pub mod compare;
 pub mod coverage;
+pub mod decrypt;
 pub mod disk_calls;
 pub mod disk_recovery;
 mod events;
+pub mod footage_files;
 pub mod holds;
 pub mod live;
 pub mod others;

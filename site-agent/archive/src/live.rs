@@ -349,8 +349,7 @@ mod tests {
             [(0, false, true), (1, true, true), (2, false, false), (3, true, true), (4, false, true)]
         {
             let data = Bytes::from(vec![number as u8; 10 + number as usize]);
-            let written =
-                is_written.then(|| file.append(&data).map(|()| file.last_part(data.len())).unwrap());
+            let written = is_written.then(|| file.append(&data).map(|()| file.last_part()).unwrap());
             live.publish_written(LivePart { part: number, key, data, ..one.clone() }, written);
         }
         let in_memory: Vec<_> =

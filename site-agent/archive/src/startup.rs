@@ -9,6 +9,6 @@ pub const FOLDERS: &[&str] = &["index", "media", "open", "incoming"];
 /// Is this archive open in a daemon? Then that daemon also uses its ports.
 pub fn is_open_in_daemon(dir: &Path) -> bool {
     // On NFS a shared lock needs a file that is open for reading.
-    let lock = OpenOptions::new().read(true).open(dir.join("lock"));
+    let lock = OpenOptions::new().read(true).open(crate::layout::lock_path(dir));
     lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }

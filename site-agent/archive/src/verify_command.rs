@@ -30,6 +30,11 @@ fn print_report(dir: &Path, report: &VerifyReport) {
     if report.away > 0 {
         println!("UNAVAILABLE  {} segments are on a missing disk", report.away);
     }
+    if let Some(count) = report.encrypted {
+        println!(
+            "{count} segments are encrypted, and were checked for damage only: `site-agent decrypt` also finds forgeries"
+        );
+    }
     if report.in_store > 0 {
         println!(
             "{} segments are only in the object store: `holdfast store verify` checks those",

@@ -30,6 +30,7 @@ pub mod viewing_copy;
 pub use frame::{
     ArrivalTime, AudioCodec, AudioFrame, AudioTrack, SenderReport, VideoCodec, VideoFrame, VideoTrack,
 };
+pub use index::SegmentIndex;
 pub use sample::{Sample, samples_hash};
 pub use sample_entry::aac_sample_entry;
 pub use segmenter::{

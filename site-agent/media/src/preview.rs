@@ -49,6 +49,7 @@ impl FragmentPreview {
             running_hash: Bytes::new(),
             data: w.into_bytes(),
             live: true,
+            locked: None,
             preview: Some(proto::Preview { first_frame, start_us: self.start.0, last: self.is_last }),
         })
     }

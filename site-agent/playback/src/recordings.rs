@@ -59,9 +59,13 @@ fn at_true_time(
 }
 
 fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Result<Vec<Recording>> {
-    let mut recordings = Vec::new();
+    let (mut recordings, mut has_locked) = (Vec::new(), false);
     for span in timeline.spans_to_play() {
-        let SpanKind::Recorded { ledger, segment: number, place, .. } = &span.what else { continue };
+        let SpanKind::Recorded { ledger, segment: number, place, seq, .. } = &span.what else { continue };
+        if seq.is_some_and(|seq| footage.archive.footage_keys().is_locked(ledger, seq)) {
+            has_locked = true;
+            continue;
+        }
         let open = if *place == RecordingCompleteness::Tail {
             unfinished(footage, ledger, *number, &span)
         } else {
@@ -97,7 +101,7 @@ fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Res
         let file = File { origin: ledger.origin, number: *number, header_hash, by_standby, time_error_us };
         recordings.push(Recording { file, fragments, shown: (span.start, span.end), is_open });
     }
-    Ok(recordings)
+    if has_locked && recordings.is_empty() { Err(archive::ArchiveError::NoKey) } else { Ok(recordings) }
 }
 
 fn committed(segment: &proto::Segment) -> Option<Contents> {

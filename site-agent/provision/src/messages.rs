@@ -13,6 +13,7 @@ use recorder::recording::camera::MulticastSession;
 use serde::{Deserialize, Serialize};
 use wire::StreamId;
 use wire::camera_tls::Fingerprint;
+use wire::footage_key::{RecoveryFingerprint, SiteKey};
 use wire::permit::{DeletionGuards, DeletionPermit};
 
 /// The largest valid catalog fits.
@@ -64,6 +65,35 @@ pub enum Request {
     Audit {
         stored: Option<LogHead>,
     },
+    /// A site that encrypts or has encrypted answers once its request differs from the known one. Others never answer.
+    Keys(Box<KeyOffer>),
+}
+
+/// In one [`KeyRequest`].
+pub const KEYS_MAX: usize = 1000;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct KeyOffer {
+    /// The hub knows the site as one that encrypts, so a new machine does too.
+    pub is_expected: bool,
+    /// What to seal to, unless the site has pinned another.
+    pub fingerprint: Option<RecoveryFingerprint>,
+    /// The request that this answers.
+    pub known: Option<KeyRequest>,
+    pub keys: Vec<SiteKey>,
+    /// Why the site gets no keys, or not all.
+    pub obstacle: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyRequest {
+    /// A secret that the machine loses with its power.
+    pub pass: [u8; 32],
+    pub by_proxy: bool,
+    pub sealed_to: Option<RecoveryFingerprint>,
+    /// Those that it can't open.
+    pub sealed_keys: Vec<Vec<u8>>,
 }
 
 /// All members are from one state of the control log.
@@ -116,6 +146,7 @@ pub enum Response {
     /// The stream isn't received from a group, for this reason.
     NoMulticast(String),
     Audit(OwnRecords),
+    Keys(KeyRequest),
     Rejected(Rejection),
     /// Nothing was changed. The request may succeed later.
     Failed(String),
@@ -132,6 +163,7 @@ impl Response {
         let is_valid = match &response {
             Self::Catalog(catalog) => catalog.is_within_limits(),
             Self::Settings(report) => report.is_within_limits(),
+            Self::Keys(request) => request.sealed_keys.len() <= KEYS_MAX,
             Self::Tried(trial) => {
                 trial.picture.as_ref().is_none_or(|url| url.starts_with(JPEG_DATA_URL_PREFIX))
             }

@@ -180,7 +180,8 @@ async fn send_batch(
     let archive = shared.source.archive.clone();
     let read = move || (read_parts(&archive, &batch), batch);
     // The batch is kept until it is written: its segment counts as sent when it is dropped.
-    let (parts, batch) = tokio::task::spawn_blocking(read).await.context("read segment")?;
+    let (mut parts, batch) = tokio::task::spawn_blocking(read).await.context("read segment")?;
+    parts.retain(|part| part.locked.is_none() || shared.hub_opens_locked.get() == Some(&true));
     let (count, bytes) = (parts.len() as u64, parts.iter().map(|part| part.data.len() as u64).sum::<u64>());
     let mut pieces = Vec::with_capacity(2 * parts.len());
     for part in parts {
@@ -207,12 +208,14 @@ fn read_parts(archive: &ArchiveReader, batch: &QueuedParts) -> Vec<proto::Part> 
         return Vec::new();
     };
     let read = |&part: &u32| {
+        let (data, locked) = reader.part_for_hub(part).map_err(|error| report(Some(part), error)).ok()?;
         Some(proto::Part {
             ledger: Some(ledger.to_proto()),
             segment: segment.number,
             part,
             running_hash: Bytes::new(), // the entry, which is sent first, has the hash of the whole segment
-            data: reader.part(part).map_err(|error| report(Some(part), error)).ok()?,
+            data,
+            locked,
             live: false,
             preview: None,
         })

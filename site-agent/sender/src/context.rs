@@ -73,6 +73,7 @@ pub struct SenderContext {
     pub(crate) watched: Mutex<BTreeSet<LedgerId>>,
     /// Set when the hub node has accepted the connection. Contains the key with which to encrypt camera logins for it.
     pub welcomed: SetOnce<Bytes>,
+    pub(crate) hub_opens_locked: OnceLock<bool>,
     /// Set when the stream for heartbeats is open. Other streams must be opened after it.
     pub heartbeats_open: SetOnce<()>,
     /// Set when footage waits that only a new connection can offer: of an earlier run that has become owed, or from a card.
@@ -106,6 +107,7 @@ impl SenderContext {
             queues: Mutex::default(),
             watched: Mutex::default(),
             welcomed: SetOnce::new(),
+            hub_opens_locked: OnceLock::new(),
             heartbeats_open: SetOnce::new(),
             needs_new_offer: SetOnce::new(),
             running_since: OnceLock::new(),
@@ -157,5 +159,6 @@ pub(crate) fn live_part_frame(part: &LivePart) -> Result<[Bytes; 2], FrameError>
         data: part.data.clone(),
         live: true,
         preview: None,
+        locked: None,
     })
 }

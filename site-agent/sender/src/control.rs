@@ -31,6 +31,7 @@ pub(crate) async fn read(
             shared.source.status.set_store_interval(welcome.stores_every_s);
             shared.source.status.set_withholds_cards(!welcome.knows_cards);
             shared.source.status.set_hub_knows_pruning(welcome.knows_pruning);
+            let _ = shared.hub_opens_locked.set(welcome.opens_locked);
             if welcome.wants_restored {
                 // Before the session sees the welcome, so that they are part of its first offer.
                 let restored = shared.source.restored_summaries();

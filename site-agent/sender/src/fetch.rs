@@ -2,14 +2,18 @@
 //!
 //! They are written to a temporary file, which is used only if its hash matches the ledger entry.
 
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use archive::disk_calls::{self, DiskFile};
+use archive::footage_files::SegmentEncoder;
 use archive::{Archive, SegmentEntry};
+use bytes::BytesMut;
 use tokio::task::spawn_blocking;
+use wire::entry::part_lengths;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode};
 use wire::{SegmentNumber, frame};
 
@@ -89,10 +93,11 @@ pub(crate) async fn fetch(
     let length = wanted.segment.bytes;
     ensure!(answer.bytes == length, "the hub has {} bytes instead of {length}", answer.bytes);
     let number = SegmentNumber(wanted.segment.number);
+    let encoder = archive.encoder(&wanted.ledger)?;
     let (archive, ledger) = (archive.clone(), wanted.ledger.clone());
     let path = spawn_blocking(move || archive.incoming_path(&ledger, number, length)).await?;
     let path = path.context("allocate disk space")?;
-    match receive_file(&mut reader, &path, wanted, limiter).await {
+    match receive_file(&mut reader, &path, encoder, wanted, limiter).await {
         Ok(()) => Ok(FetchResponse::Received(path)),
         Err(error) => {
             // If this fails, the next start deletes it.
@@ -105,6 +110,7 @@ pub(crate) async fn fetch(
 async fn receive_file(
     reader: &mut frame::Reader<quinn::RecvStream>,
     path: &Path,
+    mut encoder: SegmentEncoder,
     wanted: &SegmentEntry,
     limiter: &mut RateLimiter,
 ) -> anyhow::Result<()> {
@@ -112,6 +118,7 @@ async fn receive_file(
     let file = spawn_blocking(move || DiskFile::create(&own_path)).await?;
     let file = Arc::new(file.with_context(|| format!("create {}", path.display()))?);
     let (mut hasher, mut left) = (blake3::Hasher::new(), wanted.segment.bytes);
+    let (mut parts, mut unwritten) = (VecDeque::from_iter(part_lengths(&wanted.segment)), BytesMut::new());
     while left > 0 {
         let chunk = tokio::time::timeout(RESPONSE_TIMEOUT, reader.next::<Chunk>())
             .await
@@ -122,11 +129,15 @@ async fn receive_file(
         limiter.wait(data.len()).await;
         left -= length;
         hasher.update(&data);
-        let file = file.clone();
-        let written = spawn_blocking(move || file.write_all(&data)).await?;
-        written.with_context(|| format!("write {}", path.display()))?;
+        unwritten.extend_from_slice(&data);
+        while let Some(length) = parts.pop_front_if(|length| *length <= unwritten.len() as u64) {
+            let (file, part) = (file.clone(), unwritten.split_to(length as usize).freeze());
+            let written =
+                spawn_blocking(move || file.write_all(&encoder.encode(&part)).map(|()| encoder)).await?;
+            encoder = written.with_context(|| format!("write {}", path.display()))?;
+        }
     }
-    if hasher.finalize().as_bytes().as_slice() != wanted.segment.hash {
+    if !unwritten.is_empty() || hasher.finalize().as_bytes().as_slice() != wanted.segment.hash {
         bail!("the received bytes don't match the hash in the ledger");
     }
     Ok(())

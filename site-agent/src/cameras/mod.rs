@@ -32,6 +32,8 @@ pub(crate) use settings::count_time;
 pub use store::CameraStore;
 use store::SaveError;
 
+use crate::encryption::Encryption;
+
 /// Searches, previews and pictures that run at once. They compete with recording for the processor.
 const INSPECTIONS_MAX: usize = 4;
 /// How long further ones wait for their turn.
@@ -50,11 +52,13 @@ pub struct CameraService {
     tested: Arc<Mutex<VecDeque<ChangeTest>>>,
     /// Set once the audit log is open.
     pub(crate) audit: Arc<SetOnce<audit::Outbox>>,
+    pub(crate) encryption: Arc<Encryption>,
 }
 
 impl CameraService {
-    pub fn new(store: Arc<CameraStore>) -> Self {
+    pub fn new(store: Arc<CameraStore>, encryption: Arc<Encryption>) -> Self {
         Self {
+            encryption,
             store,
             changing: Arc::default(),
             inspections: Arc::new(Semaphore::new(INSPECTIONS_MAX)),
@@ -91,6 +95,7 @@ impl CameraService {
         let task = match request {
             Request::Describe { known, wait } => return self.describe(&known, wait).await,
             Request::Settings(offer) => return settings::answer(store, *offer).await,
+            Request::Keys(offer) => return Response::Keys(self.encryption.answer(*offer).await),
             Request::Audit { stored } => {
                 let records = self.audit.wait().await.next(stored).await;
                 return records.map_or_else(|error| Response::Failed(error.to_string()), Response::Audit);

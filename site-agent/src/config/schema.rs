@@ -126,4 +126,6 @@ pub(super) struct ArchiveSection {
     pub(super) scrub_days: Option<Number>,
     pub(super) restore: Option<Text>,
     pub(super) restore_mbit_max: Option<Number>,
+    pub(super) encrypt: Option<Flag>,
+    pub(super) recovery_fingerprint: Option<Text>,
 }

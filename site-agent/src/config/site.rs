@@ -140,6 +140,10 @@ pub struct ArchiveConfig {
     pub marks: Watermarks,
     /// The size of the reserve file, which is deleted when a disk is full.
     pub ballast_bytes: u64,
+    /// `None` leaves it as it is.
+    pub encrypt: Option<bool>,
+    /// It wins over the one that was pinned.
+    pub recovery_fingerprint: Option<wire::footage_key::RecoveryFingerprint>,
     /// What to do with footage that the hub hasn't acknowledged when the disk is full.
     pub unacked: UnackedPolicy,
     /// How often all footage is verified.

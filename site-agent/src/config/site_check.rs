@@ -44,6 +44,9 @@ pub(super) fn check(
         &mut check,
     );
     let archive = archive(file.archive.unwrap_or_default(), &mut check);
+    if archive.encrypt == Some(true) && hub.is_none() {
+        check.problem("archive.encrypt", "needs a [hub], which gives the keys back after a power cut");
+    }
     let release = file.compatibility.unwrap_or_default().check(&archive.dir, has_old_keys, &mut check);
     let http = file.http.unwrap_or_default().check(
         defaults::SITE_HTTP_LISTEN,
@@ -176,6 +179,11 @@ fn archive(section: ArchiveSection, check: &mut Validator) -> ArchiveConfig {
             .unwrap_or_default(),
         marks: storage_limits::watermarks(section.free_low_mb, check),
         ballast_bytes: defaults::BALLAST_BYTES,
+        encrypt: section.encrypt.map(|flag| check.flag(Some(flag), false)),
+        recovery_fingerprint: section
+            .recovery_fingerprint
+            .filter(|text| !text.0.is_empty())
+            .and_then(|text| check.parsed("archive.recovery_fingerprint", &text.0, str::parse)),
         unacked: check.choice("archive.unacked", section.unacked),
         scrub: storage_limits::scrub_interval("archive", section.scrub_days, check),
         restore: check.choice("archive.restore", section.restore),

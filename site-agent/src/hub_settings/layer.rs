@@ -39,12 +39,22 @@ pub(super) fn layer(saved: &Saved, config: &mut SiteConfig, running: RunningTime
     time_zone(&settings, config, &mut found);
     uplink(&settings, config, &mut found);
     tier(saved, config, &mut found);
+    encrypt(&settings, config, &mut found);
     retention::layer(&settings, &saved.guard, config, running, &mut found);
     events::layer(&settings, config, &mut found);
     let added = streams::layer(&settings, config, &mut found);
     let mut set_by_hub = replicate(saved, &settings, &added, config, &mut found);
     set_by_hub.extend(streams::keep_private(saved, &added, config, &mut found));
     Layered { exceptions: found.into_list(), set_by_hub }
+}
+
+/// The hub can only turn it on.
+fn encrypt(settings: &SiteSettings, config: &mut SiteConfig, found: &mut Exceptions) {
+    match (config.archive.encrypt, settings.encrypt) {
+        (Some(own), Some(hub)) if own != hub => found.in_file("encrypt", &format!("archive.encrypt = {own}")),
+        (None, Some(true)) => config.archive.encrypt = Some(true),
+        _ => {}
+    }
 }
 
 fn time_zone(settings: &SiteSettings, config: &mut SiteConfig, found: &mut Exceptions) {

@@ -19,6 +19,7 @@ use crate::mediamtx::MediaMtx;
 
 const CAMERA: &str = "yard";
 const CPU_RATIO_MAX: f64 = 0.5;
+const ENCRYPTING_RATIO_MAX: f64 = 1.1;
 /// A result counts only if this share of the cameras' rate reached the disk.
 const RECORDED_MIN: f64 = 0.85;
 /// Until the first segments are complete and the buffers have their size.
@@ -36,6 +37,9 @@ pub(crate) struct Args {
     /// How long to measure each recorder
     #[arg(long = "for", value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=600))]
     length_s: u32,
+    /// Also measure the agent with encryption
+    #[arg(long)]
+    encrypt: bool,
     /// The last line of the output is one JSON object
     #[arg(long)]
     pub(crate) json: bool,
@@ -53,14 +57,20 @@ struct Cost {
 
 /// Returns whether the agent took at most half of ffmpeg's CPU time, and less memory than MediaMTX.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
+    let encrypting = args.encrypt.then(|| agent_alone(args, true)).transpose()?;
     let dir = tempfile::Builder::new().prefix("holdfast-record-").tempdir().context("make a folder")?;
     let (mut rig, url) = rig_and_camera_url(dir.path(), args)?;
-    let ours = agent(&mut rig, &url, args)?;
+    let ours = agent(&mut rig, &url, args, false)?;
     let ffmpeg = ffmpeg(&rig, &url, args)?;
     let mediamtx = programs::has_tool("mediamtx").then(|| mediamtx(&rig, &url, args)).transpose()?;
 
     let mut problems = Vec::new();
-    for (name, cost) in [("site-agent", Some(ours)), ("ffmpeg", Some(ffmpeg)), ("MediaMTX", mediamtx)] {
+    for (name, cost) in [
+        ("site-agent", Some(ours)),
+        ("encrypting", encrypting),
+        ("ffmpeg", Some(ffmpeg)),
+        ("MediaMTX", mediamtx),
+    ] {
         let Some(Cost { cpu_ms, mb_per_camera, kbit }) = cost else { continue };
         eprintln!(
             "{name:>10}: {cpu_ms:.2} CPU-ms for each second of a stream, {mb_per_camera:.1} MB a camera, {kbit:.0} kbit/s each"
@@ -75,10 +85,16 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     if mediamtx.is_some_and(|mediamtx| ours.mb_per_camera >= mediamtx.mb_per_camera) {
         problems.push("the agent took more memory than MediaMTX".to_owned());
     }
+    if encrypting.is_some_and(|cost| cost.cpu_ms > ENCRYPTING_RATIO_MAX * ours.cpu_ms) {
+        problems.push(format!(
+            "with encryption the agent took more than {ENCRYPTING_RATIO_MAX} times its CPU time"
+        ));
+    }
     problems.iter().for_each(|problem| eprintln!("{problem}"));
     if args.json {
         let line = json!({
             "cameras": args.cameras, "kbit": args.kbit, "ours_cpu_ms": ours.cpu_ms, "ours_mb_per_camera": ours.mb_per_camera,
+            "encrypting_cpu_ms": encrypting.map(|cost| cost.cpu_ms),
             "ffmpeg_cpu_ms": ffmpeg.cpu_ms, "ffmpeg_mb_per_camera": ffmpeg.mb_per_camera,
             "mediamtx_cpu_ms": mediamtx.map(|cost| cost.cpu_ms), "mediamtx_mb_per_camera": mediamtx.map(|cost| cost.mb_per_camera),
             "ok": problems.is_empty(),
@@ -90,14 +106,18 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
 
 /// The agent's CPU time for each second of each stream.
 pub(crate) fn agent_cpu_ms(args: &Args) -> anyhow::Result<f64> {
+    Ok(agent_alone(args, false)?.cpu_ms)
+}
+
+fn agent_alone(args: &Args, encrypts: bool) -> anyhow::Result<Cost> {
     let dir = tempfile::Builder::new().prefix("holdfast-record-").tempdir().context("make a folder")?;
     let (mut rig, url) = rig_and_camera_url(dir.path(), args)?;
-    let cost = agent(&mut rig, &url, args)?;
+    let cost = agent(&mut rig, &url, args, encrypts)?;
     ensure!(
         cost.kbit >= RECORDED_MIN * f64::from(args.kbit),
         "the agent recorded less than the cameras send"
     );
-    Ok(cost.cpu_ms)
+    Ok(cost)
 }
 
 fn rig_and_camera_url(dir: &Path, args: &Args) -> anyhow::Result<(Rig, String)> {
@@ -107,7 +127,7 @@ fn rig_and_camera_url(dir: &Path, args: &Args) -> anyhow::Result<(Rig, String)> 
     Ok((rig, url))
 }
 
-fn agent(rig: &mut Rig, url: &str, args: &Args) -> anyhow::Result<Cost> {
+fn agent(rig: &mut Rig, url: &str, args: &Args, encrypts: bool) -> anyhow::Result<Cost> {
     let mut config = std::fs::read_to_string(&rig.sites[0].config)?;
     for copy in 1..args.cameras {
         write!(
@@ -116,7 +136,7 @@ fn agent(rig: &mut Rig, url: &str, args: &Args) -> anyhow::Result<Cost> {
         )?;
     }
     std::fs::write(&rig.sites[0].config, config)?;
-    rig.start()?;
+    if encrypts { rig.start_encrypted() } else { rig.start() }?;
     let received = || {
         rig.hub()?.get("/status")?["sites"]["shop-1"]["bytes_in"].as_u64().context("the site isn't connected")
     };

@@ -7,6 +7,7 @@
 mod camera;
 mod config;
 mod database;
+mod encrypted;
 mod event_records;
 mod fleet;
 mod gateway;
@@ -56,6 +57,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "index_objects", run: index_objects::apply, inputs: 300 },
     Target { name: "database_log", run: database::log, inputs: 20_000 },
     Target { name: "segments", run: media::segments, inputs: 50_000 },
+    Target { name: "encrypted_files", run: encrypted::files, inputs: 5_000 },
     Target { name: "previews", run: media::previews, inputs: 20_000 },
     Target { name: "feed_messages", run: media::feed_messages, inputs: 20_000 },
     Target { name: "exports", run: media::exports, inputs: 20_000 },

@@ -55,6 +55,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
         "journal" => vec![("made".to_owned(), journal())],
         "index_objects" => vec![("made".to_owned(), crate::index_objects::seed())],
         "segments" | "motion_video" => vec![("made".to_owned(), [recorded().0.concat()].concat())],
+        "encrypted_files" => vec![("made".to_owned(), crate::encrypted::seed())],
         "previews" => vec![("made".to_owned(), previews())],
         "feed_messages" => feed_messages(),
         "exports" => vec![("made".to_owned(), unsigned_export())],

@@ -20,6 +20,9 @@ struct Arguments {
     /// Random seed; always printed so that a run can be repeated
     #[arg(long, global = true)]
     seed: Option<u64>,
+    /// Sites encrypt their footage, in `kill`, `power`, `rot`, `disks`, `disk-lost`, `full` and `history`
+    #[arg(long, global = true)]
+    encrypt: bool,
     /// Print a JSON summary as the last line of output
     #[arg(long, global = true)]
     json: bool,
@@ -116,7 +119,10 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let seed = arguments.seed.unwrap_or_else(wire::clock::seed);
     eprintln!("--seed {seed}");
-    match run(&arguments.command, seed) {
+    if arguments.encrypt {
+        testbed::rig::encrypt_all_rigs();
+    }
+    match run(&arguments, seed) {
         Ok((holds, summary)) => {
             if !summary.is_null() {
                 println!("{summary}");
@@ -130,8 +136,8 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(command: &Command, seed: u64) -> anyhow::Result<(bool, Value)> {
-    match command {
+fn run(arguments: &Arguments, seed: u64) -> anyhow::Result<(bool, Value)> {
+    match &arguments.command {
         Command::Kill { times } => kill::run(*times, seed).map(|outcome| (outcome.passed(), outcome.json())),
         Command::Schedules { seeds, from, lying_disks, without } => {
             let wrong = Defects { lying_disks: *lying_disks, without: *without };
@@ -146,7 +152,9 @@ fn run(command: &Command, seed: u64) -> anyhow::Result<(bool, Value)> {
         }
         Command::RecoverOnce { dir } => recovery::once(dir).map(|recovered| (true, recovered.into())),
         Command::Disks { rounds } => disks::run(*rounds).map(|outcome| (outcome.passed(), outcome.json())),
-        Command::History(args) => history::run(args, seed).map(|outcome| (outcome.passed(), outcome.json())),
+        Command::History(args) => {
+            history::run(args, seed, arguments.encrypt).map(|outcome| (outcome.passed(), outcome.json()))
+        }
         Command::DiskLost => disk_lost::run().map(|outcome| (outcome.passed(), outcome.json())),
         Command::Hostile { only } => {
             hostile::run(only.as_deref()).map(|outcome| (outcome.passed(), outcome.json()))

@@ -85,6 +85,9 @@ fn cut(
     }
     disk.fail_all_requests();
     victim.kill(scene)?;
+    if victim == Victim::Agent {
+        scene.rig.sites[0].power_off()?;
+    }
     outcome.undone += disk.lose_power(chance).context("cut the power")?;
     outcome.starts.push(victim.start(scene)?);
     scene.await_recording(0)?;

@@ -77,6 +77,8 @@ pub enum ErrorKind {
     /// Somebody else has changed the same thing.
     Conflict,
     TooLarge,
+    /// The footage is encrypted, and this machine lacks its key.
+    Locked,
     TooManyAttempts,
     /// The caller has reached a limit that applies to each caller. Trying again later helps.
     TooManyRequests,
@@ -114,6 +116,7 @@ impl ErrorKind {
             Self::Refused => (409, "refused", "Refused"),
             Self::Conflict => (409, "conflict", "Conflicting change"),
             Self::TooLarge => (413, "too-large", "Request too large"),
+            Self::Locked => (423, "locked", "The footage is locked"),
             Self::TooManyAttempts => (429, "too-many-attempts", "Too many attempts"),
             Self::TooManyRequests => (429, "too-many-requests", "Too many requests"),
             Self::Internal => (500, "internal", "Internal error"),

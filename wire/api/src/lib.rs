@@ -13,6 +13,7 @@ pub mod control;
 pub mod defaults;
 pub mod deletions;
 pub mod drills;
+pub mod encryption;
 pub mod error;
 pub mod events;
 pub mod fetches;

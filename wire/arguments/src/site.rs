@@ -64,6 +64,20 @@ pub enum Command {
         #[arg(long)]
         json: bool,
     },
+    /// Copy the footage of an encrypted disk as plain MP4 files, with the recovery key
+    Decrypt {
+        /// The archive's folder, or that of an additional disk; it is only read
+        dir: PathBuf,
+        /// The file with the recovery key
+        #[arg(long, value_name = "FILE")]
+        recovery_key_file: PathBuf,
+        /// The folder for the copies
+        #[arg(long, value_name = "DIR")]
+        to: PathBuf,
+        /// Print JSON instead of text
+        #[arg(long)]
+        json: bool,
+    },
     /// Confirm that this machine's clock is right after it jumped; age-based deletion then resumes
     ConfirmClock(ConfigFile),
     /// Print the recorder's public key, which the site's gateways need in order to trust it

@@ -50,6 +50,9 @@ pub struct SiteSettings {
     pub windows: Option<Vec<UploadWindow>>,
     pub limits: Option<Vec<UploadLimit>>,
     pub tier: Option<SiteTier>,
+    /// Whether the site's machine encrypts its footage. Once it does, only its `site.toml` can end that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub encrypt: Option<bool>,
 }
 
 /// How a site records a camera, for how long it keeps the footage, when it sends it, and whether it looks for motion in it.

@@ -12,6 +12,7 @@ mod going_back;
 mod messages;
 mod modules;
 mod pairs;
+mod privacy;
 mod pruning;
 mod signatures;
 mod updates;
@@ -48,6 +49,7 @@ const ABOUT: &str = "\
 # updates.*                   frames of the stream for updates, and what announces it, from `wire/tests/golden/updates.rs`
 # devices.*                   another device at a camera's address, from `wire/tests/golden/devices.rs`
 # going_back.*                positions of the log, a site's disk and a doubted time, from `wire/tests/golden/going_back.rs`
+# privacy.*                   limited roles and locked footage, from `wire/tests/golden/privacy.rs`
 ";
 
 fn file() -> PathBuf {
@@ -105,6 +107,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         .chain(updates::vectors())
         .chain(devices::vectors())
         .chain(going_back::vectors())
+        .chain(privacy::vectors())
         .collect()
 }
 

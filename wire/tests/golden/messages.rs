@@ -407,6 +407,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         sealing_key: opening_key().sealing_key().to_bytes(),
         hub_us: 0,
         doubted_us: 0,
+        opens_locked: false,
         wants_restored: false,
         stores_every_s: 0,
         knows_cards: false,
@@ -517,6 +518,7 @@ pub(crate) fn part() -> proto::Part {
         data: Bytes::from_static(b"fragment"),
         live: true,
         preview: None,
+        locked: None,
     }
 }
 

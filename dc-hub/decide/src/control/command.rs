@@ -13,6 +13,7 @@ use super::alerts::AlertCommand;
 use super::cases::CaseCommand;
 use super::certificate::RestoreApproval;
 use super::drill::{DrillPolicy, DrillSpec};
+use super::encryption::EncryptionCommand;
 use super::expiry::Expire;
 use super::fleet::FleetCommand;
 use super::footage_period::FootagePeriod;
@@ -154,6 +155,7 @@ pub enum ControlCommand {
         period: Option<FootagePeriod>,
     },
     Losses(LossCommand),
+    Encryption(EncryptionCommand),
     /// Assigns the site's standby host and reserves capacity there, or (`None`) removes the assignment.
     AssignStandby {
         site: SiteId,
@@ -419,6 +421,7 @@ impl ControlCommand {
             | Self::RevokeHost { .. }
             | Self::MoveVaults { .. }
             | Self::Losses(LossCommand::Node { .. })
+            | Self::Encryption(_)
             | Self::Join(_)
             | Self::ShareRoomByPriority
             | Self::Freeze { .. }

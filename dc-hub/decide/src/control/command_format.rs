@@ -43,6 +43,7 @@ impl ControlCommand {
             Self::Accounts(command) => of_account_command(command),
             Self::Cameras { command, .. } => of_camera_command(command),
             Self::MoveVault { .. } | Self::SetElsewhere { .. } => LogFormat::ONE_HUB,
+            Self::Encryption(_) => LogFormat::ENCRYPTION,
             Self::Losses(_) => LogFormat::LOSSES,
             Self::MoveVaults { .. } => LogFormat::OBJECT_STORE,
             _ => LogFormat::FIRST,
@@ -70,7 +71,9 @@ fn of_camera_changes(changes: &CameraChanges) -> LogFormat {
 }
 
 fn of_settings(settings: &Settings) -> LogFormat {
-    if !catalog::SiteHours::of(&settings.site).is_unstated() {
+    if settings.site.encrypt.is_some() {
+        LogFormat::ENCRYPTION
+    } else if !catalog::SiteHours::of(&settings.site).is_unstated() {
         LogFormat::HOURS
     } else if !settings.site.tuning_keys().is_empty() {
         LogFormat::CAMERA_TUNING

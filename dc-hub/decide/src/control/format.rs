@@ -75,6 +75,8 @@ impl LogFormat {
     pub const LIMITED_ROLES: Self = Self(10);
     /// Cameras have hours of recording.
     pub const HOURS: Self = Self(10);
+    /// Sites encrypt their footage.
+    pub const ENCRYPTION: Self = Self(10);
     pub const NEWEST: Self = Self::SITE_WAITS;
 
     pub fn is_first(&self) -> bool {

@@ -28,6 +28,7 @@ pub mod decision;
 pub mod drill;
 pub mod earlier_at_sites;
 pub mod earlier_retention;
+pub mod encryption;
 pub mod event;
 pub mod expiry;
 pub mod fleet;

@@ -224,6 +224,8 @@ impl<'a> Draft<'a> {
         let reasons: Vec<_> = exceptions.filter(|one| one.key == key).map(|one| one.reason).collect();
         if reasons.contains(&ExceptionReason::InFile) {
             self.notes.add("the site's own site.toml states these keys, and wins", name);
+        } else if key == "encrypt" {
+            self.notes.add("a site that has begun to encrypt goes on until its site.toml says otherwise; see `holdfast encryption status`", name);
         } else if is_lock(&change.after) {
             self.notes
                 .add("`never` and `tier = \"none\"` can't be undone from the hub, only at the site", name);

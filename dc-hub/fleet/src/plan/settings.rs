@@ -103,6 +103,7 @@ pub(super) fn keys(settings: &Settings) -> Keys {
         ("windows", site.windows.as_deref().map(|windows| list(windows, window))),
         ("limits", site.limits.as_deref().map(|limits| list(limits, upload_limit))),
         ("tier", site.tier.map(word)),
+        ("encrypt", site.encrypt.map(|is_on| is_on.to_string())),
         ("hub_keep_days_max", rules::shown_days(settings.hub).map(limit)),
         ("hub_keep_gb_max", rules::shown_gb(settings.hub).map(limit)),
         ("priority", settings.priority.map(|priority| priority.to_string())),

@@ -70,7 +70,7 @@ impl Links {
     }
 }
 
-pub(super) async fn call(connection: &Connection, request: &Request) -> anyhow::Result<Response> {
+pub(crate) async fn call(connection: &Connection, request: &Request) -> anyhow::Result<Response> {
     let (mut send, mut receive) = connection.open_bi().await?;
     send.set_priority(PRIORITY)?;
     send.write_all(&serde_json::to_vec(request)?).await?;

@@ -21,6 +21,7 @@ use quinn::Connection;
 use service::workers::Workers;
 use wire::SiteId;
 
+pub(crate) use links::call;
 use links::{Link, Links};
 use mirrors::CatalogMirrors;
 use settings::SettingsDelivery;

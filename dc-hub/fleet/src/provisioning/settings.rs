@@ -157,6 +157,10 @@ async fn offer_until_understood<F: Future<Output = anyhow::Result<Response>>>(
         if let Response::Settings(report) = response {
             let report = left_out.iter().fold(report, |report, (key, why)| with_exception(report, key, why));
             return Ok(Response::Settings(report));
+        } else if response.is_not_understood()
+            && let Some(is_on) = offer.settings.encrypt.take()
+        {
+            left_out.extend(is_on.then(|| ("encrypt", "its agent can't encrypt: update it".to_owned())));
         } else if response.is_not_understood() && !SiteHours::of(&offer.settings).is_unstated() {
             left_out.push((
                 "hours",

@@ -9,6 +9,7 @@ use cluster::issuers::Issuers;
 use cluster::peers::HubPeers;
 use cluster::relay::Relay;
 use enroll::certificate::MachineCertificate;
+use fleet::encryption::Recorder;
 use takeover::heartbeats::{self, HeartbeatDecoder};
 use tokio_util::task::AbortOnDropHandle;
 use wire::session::disk_contents::DiskContents;
@@ -88,7 +89,9 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
     };
     let (sites, site) = (downlink.sites.clone(), shown.site.clone());
     let mut ticket = None;
-    let ended = session(downlink, issuers.as_deref(), shown, &connection, &mut ticket).await;
+    let ended =
+        session(downlink, issuers.as_deref(), Arc::new(Recorder::new(shown, from)), &connection, &mut ticket)
+            .await;
     let why = match (&ended, connection.close_reason()) {
         (_, Some(reason)) if !matches!(reason, quinn::ConnectionError::LocallyClosed) => explain(&reason),
         (Ok(()), _) => "the site closed the connection".to_owned(),
@@ -116,10 +119,11 @@ async fn renew(
 async fn session(
     downlink: Downlink,
     issuers: Option<&Issuers>,
-    shown: SiteCertificate,
+    recorder: Arc<Recorder>,
     connection: &quinn::Connection,
     ticket: &mut Option<cluster::sites::ConnectionTicket>,
 ) -> anyhow::Result<()> {
+    let shown = recorder.certificate.clone();
     if let Some(clock) = &downlink.intake.clock {
         clock.settled().await;
     }
@@ -180,7 +184,10 @@ async fn session(
     if hello.has_modules {
         served.tasks.spawn(peer.downlink.intake.clone().serve_modules(site.clone(), connection.clone()));
     }
-    served.tasks.spawn(serve_streams(peer.clone(), speaker, standing));
+    if let Some(release) = peer.downlink.key_release.clone() {
+        served.tasks.spawn(release.serve_session(recorder.clone(), connection.clone()));
+    }
+    served.tasks.spawn(serve_streams(peer.clone(), recorder, speaker, standing));
     served.tasks.spawn(async move { peer.downlink.intake.until_revoked(&shown).await });
     served.wait_for_end().await
 }
@@ -223,11 +230,12 @@ async fn redirect(
 /// site fetches segments or asks what the hub has.
 async fn serve_streams(
     peer: Arc<SiteConnection>,
+    recorder: Arc<Recorder>,
     speaker: HeartbeatDecoder,
     last_sent: proto::Standing,
 ) -> anyhow::Result<()> {
     let stream = peer.connection.accept_bi().await.context("accept heartbeat stream")?;
-    let (quic, certificate) = (peer.downlink.quic.clone(), speaker.certificate().clone());
+    let quic = peer.downlink.quic.clone();
     let beats = AbortOnDropHandle::new(quic.threads().spawn(receive_heartbeats(
         peer.clone(),
         speaker,
@@ -238,7 +246,7 @@ async fn serve_streams(
         let mut recalling = None;
         loop {
             let stream = peer.connection.accept_bi().await.context("accept stream for fetching")?;
-            if let Some(asked) = fetch::answer(&peer, &certificate, stream).await {
+            if let Some(asked) = fetch::answer(&peer, &recorder, stream).await {
                 drop(
                     recalling
                         .replace(AbortOnDropHandle::new(tokio::spawn(recall::answer(peer.clone(), asked)))),

@@ -6,7 +6,7 @@
 //!
 //! Footage of standbys is always sent. Footage that the site's own machines recorded is limited to a daily
 //! amount for repairs. More of it needs an approval by an operator, since the certificate may be in the wrong
-//! hands.
+//! hands. A site that encrypts gets nothing at all unless its address is confirmed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +15,7 @@ use anyhow::Context;
 use archive::compare::{FileCheckResult, check};
 use archive::{Archive, ArchiveChange, SegmentEntry, SegmentReader};
 use decide::moves::IndexState;
+use fleet::encryption::Recorder;
 use tokio::sync::Semaphore;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode, Recall};
 use wire::transport::SiteCertificate;
@@ -66,10 +67,10 @@ enum FetchAnswer {
 /// Answers one request. An error only affects its stream. Returns the request if it stays open.
 pub(super) async fn answer(
     peer: &SiteConnection,
-    certificate: &SiteCertificate,
+    recorder: &Recorder,
     stream: (quinn::SendStream, quinn::RecvStream),
 ) -> Option<RecallRequest> {
-    let answered = try_answer(peer, certificate, stream).await;
+    let answered = try_answer(peer, recorder, stream).await;
     if let Err(error) = &answered {
         tracing::debug!(site = %peer.site, error = wire::text::format_error_chain(&**error), "answer a fetch");
     }
@@ -78,7 +79,7 @@ pub(super) async fn answer(
 
 async fn try_answer(
     peer: &SiteConnection,
-    certificate: &SiteCertificate,
+    recorder: &Recorder,
     (mut send, receive): (quinn::SendStream, quinn::RecvStream),
 ) -> anyhow::Result<Option<RecallRequest>> {
     send.set_priority(PRIORITY).context("set priority")?;
@@ -89,7 +90,12 @@ async fn try_answer(
         return Ok(Some(RecallRequest { recall, send, reader }));
     }
     let _turn = peer.downlink.fetches.turns.acquire().await.context("wait for a turn")?;
-    match look_up(&peer.downlink, certificate, request).await? {
+    let answer =
+        match peer.downlink.key_release.as_ref().and_then(|release| release.obstacle_to_footage(recorder)) {
+            Some(why) => FetchAnswer::Refused(FetchedCode::NeedsApproval, why),
+            None => look_up(&peer.downlink, &recorder.certificate, request).await?,
+        };
+    match answer {
         FetchAnswer::Refused(code, detail) => {
             let fetched = Fetched { code: code.into(), bytes: 0, detail };
             frame::write(&mut send, &fetched).await.context("answer")?;

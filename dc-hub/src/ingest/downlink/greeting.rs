@@ -38,6 +38,7 @@ pub(super) fn welcome(
         wants_restored: downlink.keepers.as_ref().is_some_and(Keepers::wants_restored),
         stores_every_s: upload_every.map_or(0, |every| u32::try_from(every.as_secs()).unwrap_or(u32::MAX)),
         knows_cards: downlink.keepers.as_ref().is_none_or(Keepers::all_know_cards),
+        opens_locked: true,
         knows_pruning: hub_knows_pruning(downlink),
     }
 }

@@ -15,6 +15,7 @@ mod gateway;
 mod greeting;
 mod known_damage;
 mod ledgers;
+mod locked_parts;
 mod memory;
 mod partner_copy;
 mod parts;
@@ -37,6 +38,7 @@ use cluster::load::NodeLoad;
 use cluster::sites::SiteRegistry;
 use custody::keepers::Keepers;
 use custody::storage::{Keeping, Storage};
+use fleet::encryption::KeyRelease;
 use fleet::fetch_requests::FetchRequests;
 use fleet::policies::SitePolicies;
 use fleet::provisioning::ProvisioningService;
@@ -101,6 +103,8 @@ pub struct Downlink {
     pub storage: Option<Storage>,
     /// `None` without a control log.
     pub updates: Option<Arc<Updates>>,
+    /// `None` without a control log.
+    pub key_release: Option<Arc<KeyRelease>>,
 }
 
 /// Transport settings of incoming connections. They only allow a hello message; sessions get larger limits

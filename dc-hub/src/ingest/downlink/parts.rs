@@ -161,10 +161,11 @@ struct VerifiedPart {
     _memory: Reservation,
 }
 
-/// `None` for previews, for parts of refused ledgers, which were already on their way, and for the copy of a former partner.
+/// `None` for previews, for parts of refused ledgers, which were already on their way, for the copy of a former partner, and
+/// for locked parts that don't open.
 async fn check(
     peer: &SiteConnection,
-    message: proto::Part,
+    mut message: proto::Part,
     memory: Reservation,
 ) -> anyhow::Result<Option<VerifiedPart>> {
     let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("part")?;
@@ -178,6 +179,13 @@ async fn check(
     }
     if message.preview.is_some() {
         return previews::publish(peer, &ledger, &message).map(|()| None);
+    }
+    if let Some(locked) = message.locked.take() {
+        let Some(data) = super::locked_parts::open(peer, locked, std::mem::take(&mut message.data)).await
+        else {
+            return Ok(None);
+        };
+        message.data = data;
     }
     let kept = peer.downlink.vault.unfinished_bytes(&peer.site);
     if kept + message.data.len() as u64 > peer.downlink.limits.tail_bytes_per_site_max {

@@ -65,6 +65,7 @@ impl Session {
             stored,
             memory,
             window,
+            keys_when_dropped: tokio::sync::SetOnce::new(),
         });
         let mut tasks = JoinSet::new();
         let (share_turn, shared_turn) = oneshot::channel();
@@ -78,6 +79,7 @@ impl Session {
             async move { parts::accept(receiving, shared_turn.await.context("session is gone")?).await },
         );
         tasks.spawn(previews::request(peer.clone()));
+        tasks.spawn(super::locked_parts::end_with_new_key(peer.clone()));
         if kind == Peer::EarlierSite && peer.sender.host.is_none() {
             tasks.spawn(earlier_backlog::measure(peer.clone()));
         }

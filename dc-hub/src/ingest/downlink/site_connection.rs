@@ -44,6 +44,8 @@ pub(super) struct SiteConnection {
     /// For parts on their way to the disk.
     pub(super) memory: Arc<SenderMemory>,
     pub(super) window: Window,
+    /// How many keys the hub had when it first couldn't open a part.
+    pub(super) keys_when_dropped: tokio::sync::SetOnce<usize>,
 }
 
 impl SiteConnection {

@@ -158,7 +158,7 @@ async fn rebuild_from_store(arguments: &RebuildArgs) -> Result<Rebuilt> {
         source.warnings.extend(past.notes);
     }
     replace_configuration(&file, &text)?;
-    restore(&config, &source, &completed, &identity)?;
+    restore(&config, &source, &completed, &identity, &recovery)?;
     [vault, control].into_iter().try_for_each(|dir| installer.hand_over_all(dir))?;
     let daemon = installer.finish(&text)?;
 
@@ -280,7 +280,13 @@ fn replace_configuration(file: &Path, text: &str) -> Result<()> {
 
 /// As `dc-hub restore` does, and the new node gets the keys and all sites. Since the old nodes count as removed, it makes a
 /// new hub key at its start.
-fn restore(config: &HubConfig, source: &Source, completed: &Completed, identity: &Identity) -> Result<()> {
+fn restore(
+    config: &HubConfig,
+    source: &Source,
+    completed: &Completed,
+    identity: &Identity,
+    recovery: &RecoveryKey,
+) -> Result<()> {
     let (control, all) = (&config.control, source.keyring.keys());
     ensure!(control.role == NodeRole::Full, "a witness can't rebuild the hub: remove control.role");
     let me: NodeId = control.node;
@@ -292,8 +298,12 @@ fn restore(config: &HubConfig, source: &Source, completed: &Completed, identity:
     let moves = completed.log.state.sites().iter().filter_map(|(site, known)| {
         Some(ControlCommand::MoveVault { site: site.clone(), from: known.vault?, to: me })
     });
+    let for_sites = recovery.hub_secret();
+    let is_in_use = config.recovery_fingerprint == Some(for_sites.fingerprint())
+        || completed.log.state.encryption().keys.contains_key(&for_sites.fingerprint().to_string());
+    let hold = is_in_use.then(|| fleet::encryption::hold_key(&for_sites, me, identity)).transpose()?;
     let further: Vec<_> =
-        moves.chain([ControlCommand::StoreKeys(recover), completed.review.clone()]).collect();
+        moves.chain([ControlCommand::StoreKeys(recover), completed.review.clone()]).chain(hold).collect();
     let chance = (wire::clock::wall(), wire::clock::seed());
     restore_and_apply(
         (control.dir.clone(), None),

@@ -205,6 +205,7 @@ impl Dice {
         let limits = [RetentionLimit::UNLIMITED, RetentionLimit::AtMost(0.25), RetentionLimit::AtMost(400.0)];
         let cameras = self.some(|dice, number| (format!("camera-{}", number + 1), dice.footage()));
         let site = SiteSettings {
+            encrypt: self.maybe(|dice| dice.0.random()),
             time_zone: self.maybe(|_| "UTC".to_owned()),
             footage: self.footage(),
             cameras: cameras.into_iter().filter(|(_, one)| *one != FootageSettings::default()).collect(),

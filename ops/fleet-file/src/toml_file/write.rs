@@ -103,6 +103,7 @@ impl Out {
         self.put("hub_keep_gb_max", settings.hub_keep_gb_max.map(limit));
         self.text("tier", site.tier.and_then(|tier| word(TIERS, &tier)));
         self.put("priority", settings.priority);
+        self.put("encrypt", site.encrypt);
         self.put("rate_mbit_max", site.rate_mbit_max);
         self.put("windows", site.windows.as_ref().map(|windows| list(windows.iter().map(upload_window))));
         self.put("limits", site.limits.as_ref().map(|limits| list(limits.iter().map(upload_limit))));

@@ -20,6 +20,10 @@ pub(super) fn describe(site: &AgentStatus, view: &View<'_>) -> String {
         let bytes = retention.kept_bytes.map_or("not measured yet".to_owned(), human::bytes);
         head.row([cell("held"), cell(format!("{}, {bytes}", human::count(retention.holds, "hold")))]);
     }
+    if let Some(fingerprint) = site.encryption.as_ref().and_then(|encryption| encryption.fingerprint.as_ref())
+    {
+        head.row([cell("encrypts"), cell(format!("for the recovery key {fingerprint:.16}…"))]);
+    }
     head.add_stopped_row(site.archive.stopped.as_deref());
     match &site.hub {
         None => head.row([cell("hub"), cell("none configured")]),

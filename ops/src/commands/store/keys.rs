@@ -43,9 +43,7 @@ impl InitArgs {
             let new = NewStore { recovery_public_key: key.public_text() };
             if is_new {
                 hub.call::<Answer>(Method::POST, "/store/init?dry_run=true", Some(&new))?;
-                key.save(file).with_context(|| format!("can't write the recovery key to {shown}"))?;
-                let read_back = RecoveryKey::read(file)?.public_text();
-                ensure!(read_back == new.recovery_public_key, "{shown} has another key than was just written");
+                save_key(&key, file)?;
             }
             let done = hub.call::<Answer>(Method::POST, "/store/init", Some(&new)).with_context(|| {
                 format!("can't set up the store with the recovery key in {shown} (keep that file, and name it again)")
@@ -60,8 +58,18 @@ impl InitArgs {
     }
 }
 
+pub(crate) fn save_key(key: &RecoveryKey, file: &Path) -> anyhow::Result<()> {
+    let shown = file.display();
+    key.save(file).with_context(|| format!("can't write the recovery key to {shown}"))?;
+    ensure!(
+        RecoveryKey::read(file)?.public_text() == key.public_text(),
+        "{shown} has another key than was just written"
+    );
+    Ok(())
+}
+
 /// `None` if there is no such file, or an empty one.
-fn saved_key(file: &Path) -> anyhow::Result<Option<RecoveryKey>> {
+pub(crate) fn saved_key(file: &Path) -> anyhow::Result<Option<RecoveryKey>> {
     let Ok(found) = file.metadata() else { return Ok(None) };
     ensure!(found.is_file(), "{} is not a file: name a file for the recovery key", file.display());
     let key = (found.len() > 0).then(|| RecoveryKey::read(file)).transpose();

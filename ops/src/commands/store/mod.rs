@@ -1,6 +1,6 @@
 //! `holdfast store`.
 
-mod keys;
+pub(super) mod keys;
 pub(super) mod status;
 mod verify;
 

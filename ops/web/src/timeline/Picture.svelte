@@ -55,7 +55,7 @@
 
   export function follow(speed: number): PictureState {
     // Asking would only be refused.
-    if (moment.state === 'elsewhere') {
+    if (moment.state === 'elsewhere' || moment.state === 'locked') {
       player?.close();
       refusal = undefined;
       return (shown = 'absent');

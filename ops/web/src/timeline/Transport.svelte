@@ -24,6 +24,7 @@
     card: 'card',
     missing: 'loses',
     elsewhere: 'unknown',
+    locked: 'unknown',
     unknown: 'unknown',
   };
 </script>

@@ -77,7 +77,7 @@ impl Archive {
                 continue;
             };
             let expected = self.entry(&ledger, seq)?.and_then(|entry| Some(entry.segment()?.bytes));
-            let right = expected.is_some() && length_of(&file)? == expected;
+            let right = self.has_length(&file, expected)?;
             if right && !self.has_file(&ledger, seq) {
                 self.submit_blocking(ArchiveChange::Bytes { ledger, seq, file })?;
                 listed += 1;
@@ -87,6 +87,13 @@ impl Archive {
             listed += self.record_as_new_run(&site, found, owner.is_vault())?;
         }
         Ok(listed)
+    }
+
+    /// An encrypted file is a little longer than its entry says.
+    fn has_length(&self, file: &std::path::Path, expected: Option<u64>) -> Result<bool> {
+        Ok(length_of(file)?
+            .zip(expected)
+            .is_some_and(|(found, expected)| found == expected || (found > expected && self.has_encrypted())))
     }
 
     fn restore_ledger(&self, disk: &Disk, ledger: &LedgerId, record: &LedgerRecord) -> Result<u64> {
@@ -103,8 +110,7 @@ impl Archive {
             for (number, seq) in some {
                 let file = layout::segment_path(disk.dir(), &site, ledger, *number);
                 let expected = self.entry(ledger, *seq)?.and_then(|entry| Some(entry.segment()?.bytes));
-                let there = length_of(&file)?;
-                let right = expected.is_some() && there == expected;
+                let right = self.has_length(&file, expected)?;
                 if right { whole.insert_one(seq.0) } else { not.insert_one(seq.0) }
             }
             back += whole.len();

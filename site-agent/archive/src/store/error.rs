@@ -31,6 +31,8 @@ pub enum ArchiveError {
     /// In the archive of another hub node, or in a store that can't be read now. For example "on hub-1, which is down".
     #[error("this footage is {0}")]
     Elsewhere(String),
+    #[error("{}", crate::footage_files::Locked)]
+    NoKey,
     #[error("unknown ledger {0}")]
     UnknownLedger(LedgerId),
     #[error("ledger {ledger} belongs to site {owner}")]

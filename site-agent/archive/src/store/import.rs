@@ -8,14 +8,19 @@ use std::fs;
 use std::path::Path;
 
 use serde::Serialize;
+use wire::entry::part_lengths;
+use wire::proto::Segment;
 use wire::{LedgerId, Seq, SiteId};
 
 use super::change::{ArchiveChange, RestoredLedger};
 use super::damage::SegmentEntry;
+use super::encryption::head_of;
 use super::pruning::NextEntries;
 use super::records::LedgerRecord;
 use super::{Archive, ArchiveError, Result};
 use crate::compare::{FileCheckResult, check};
+use crate::disk_calls::DiskFile;
+use crate::footage_files::SegmentEncoder;
 
 /// Entries per change.
 const ENTRIES: u64 = 512;
@@ -47,6 +52,9 @@ pub fn import_archive(
     mut progress: impl FnMut(&ImportReport),
 ) -> Result<ImportReport> {
     let mut adopted = ImportReport::default();
+    if from.has_encrypted() {
+        archive.mark_encrypted()?;
+    }
     for (ledger, theirs) in from.ledgers() {
         if theirs.site != site.as_str() {
             return Err(ArchiveError::NotYours { ledger, owner: theirs.site()? });
@@ -142,7 +150,12 @@ fn take_file(
     let number = wire::SegmentNumber(segment.number);
     let (theirs, file) =
         (from.segment_path(ledger, number)?, archive.incoming_path(ledger, number, segment.bytes)?);
-    if let Err(error) = link_or_copy(&theirs, &file) {
+    let encoder = archive.encoder(ledger)?;
+    let copied = match encoder.key().is_some() && matches!(head_of(&theirs), Ok(None)) {
+        true => copy_encrypted(&theirs, segment, encoder, &file),
+        false => link_or_copy(&theirs, &file),
+    };
+    if let Err(error) = copied {
         let _ = fs::remove_file(&file); // leftovers are deleted at the next start
         return Ok(Err(format!("{}: {error}", theirs.display())));
     }
@@ -151,6 +164,20 @@ fn take_file(
         return Ok(Err(format!("{} doesn't match its entry", theirs.display())));
     }
     archive.submit_blocking(ArchiveChange::Bytes { ledger: ledger.clone(), seq: *seq, file }).map(|_| Ok(()))
+}
+
+fn copy_encrypted(
+    from: &Path,
+    segment: &Segment,
+    mut encoder: SegmentEncoder,
+    to: &Path,
+) -> std::io::Result<()> {
+    let (from, to, mut offset) = (DiskFile::open(from)?, DiskFile::create(to)?, 0);
+    for length in part_lengths(segment) {
+        to.write_all(&encoder.encode(&from.read_at(offset, length)?.into()))?;
+        offset += length;
+    }
+    Ok(())
 }
 
 /// On the same disk a hard link is enough, since files of closed segments are never modified.

@@ -5,7 +5,7 @@
 //! media/<site>/<camera>/<stream>/<origin>/<thousands>/<number>.mp4
 //! open/<camera>/<stream>/<origin>/<number>.mp4        being recorded
 //! incoming/                                           being assembled in a vault, or being restored
-//! lock                                                locked while the archive is open
+//! lock                                                locked while the archive is open; a folder once it encrypts
 //! ```
 //!
 //! An additional disk has `media`, `open` and `incoming`, and a file that identifies it. Each folder
@@ -40,13 +40,46 @@ pub(super) fn make_segment_folders(dir: &Path) -> Result<()> {
     ["media", "open", "incoming"].iter().try_for_each(|part| create_folder_synced(dir, &dir.join(part)))
 }
 
-/// Locks the archive. The lock is released when the file is closed, also if the process crashes.
-pub fn lock(dir: &Path) -> Result<File> {
-    let path = dir.join("lock");
+/// It is released when this is dropped, also if the process crashes.
+#[derive(Debug)]
+pub struct ArchiveLock {
+    _file: File,
+    pub(super) is_encrypted: bool,
+}
+
+pub fn lock_path(dir: &Path) -> PathBuf {
+    dir.join(if dir.join("lock").is_dir() { "lock/encrypted" } else { "lock" })
+}
+
+/// Makes `lock` a folder. Releases that would take encrypted files for damaged fail at that, before they touch anything.
+pub(super) fn mark_encrypted(dir: &Path, held: &mut ArchiveLock) -> Result<()> {
+    if held.is_encrypted {
+        return Ok(());
+    }
+    let (path, new) = (dir.join("lock"), dir.join("lock.new"));
+    let replace = || {
+        // All that needs room comes first, so that a full disk leaves the old lock in place.
+        fs::create_dir_all(&new)?;
+        File::create(new.join("encrypted"))?;
+        let _ = fs::remove_file(&path); // the rename fails if it is still there
+        fs::rename(&new, &path)
+    };
+    if !path.is_dir() {
+        replace().map_err(ArchiveError::io("replace", &path))?;
+    }
+    let locked = lock(dir)?;
+    sync_folder(dir)?;
+    *held = locked;
+    Ok(())
+}
+
+pub fn lock(dir: &Path) -> Result<ArchiveLock> {
+    let path = lock_path(dir);
+    let is_encrypted = !path.ends_with("lock");
     let open = OpenOptions::new().create(true).truncate(false).write(true).open(&path);
     let file = open.map_err(|source| ArchiveError::Io { what: "open lock", path, source })?;
     match file.try_lock() {
-        Ok(()) => Ok(file),
+        Ok(()) => Ok(ArchiveLock { _file: file, is_encrypted }),
         Err(TryLockError::WouldBlock) => Err(ArchiveError::Locked(dir.to_owned())),
         Err(TryLockError::Error(source)) => {
             Err(ArchiveError::Io { what: "lock", path: dir.join("lock"), source })

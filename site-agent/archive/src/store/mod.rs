@@ -31,6 +31,9 @@ mod disk_number;
 pub mod disk_space;
 pub mod disks;
 mod emergency_deletion;
+mod encryption;
+#[cfg(test)]
+mod encryption_tests;
 mod error;
 mod eviction;
 pub(crate) mod extent;
@@ -86,7 +89,6 @@ pub mod verify;
 mod writer;
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
@@ -136,6 +138,8 @@ pub(crate) use typed_events::ExpiredEventTimes;
 pub use usage::{StoreTotals, Usage};
 
 use index::Index;
+
+use crate::footage_files::FootageKeys;
 
 /// Notifications about durable changes.
 #[derive(Clone, Debug)]
@@ -258,7 +262,8 @@ pub(crate) struct Inner {
     emergency_deletions: Mutex<Vec<EmergencyDeletion>>,
     store: object_store::Attached,
     signing: signing::Signing,
-    _lock: File,
+    keys: Arc<FootageKeys>,
+    lock: Mutex<layout::ArchiveLock>,
 }
 
 impl Archive {
@@ -319,7 +324,8 @@ impl Archive {
             emergency_deletions,
             store,
             signing: signing::Signing::default(),
-            _lock: lock,
+            keys: Arc::default(),
+            lock: Mutex::new(lock),
         });
         let writer = Arc::new(writer::start(inner.clone())?);
         Ok(Self { writer, reader: ArchiveReader { inner } })
@@ -331,7 +337,8 @@ impl Archive {
 
     /// Creates the file for a new segment on one of the disks.
     pub fn create_segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<OpenSegment> {
-        OpenSegment::create_in(&self.inner, ledger, number, 0)
+        let encoder = self.encoder(ledger)?;
+        Ok(OpenSegment::create_in(&self.inner, ledger, number, 0)?.with_encoder(encoder))
     }
 
     /// The path for assembling a segment of this size. Fails if no disk has enough space.

@@ -10,11 +10,14 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use service::failpoint;
+use wire::footage_key::FileKey;
 use wire::{LedgerId, SegmentNumber};
 
 use super::disks::Disk;
 use super::{ArchiveError, Inner, Result, layout};
 use crate::disk_calls::{self, DiskFile, Wait, is_silence};
+use crate::footage_files::format::Record;
+use crate::footage_files::{PartHashes, SegmentEncoder};
 
 /// A longer segment doesn't stay in memory. If its disk fails, it is recovered when that is back.
 const KEPT_BYTES_MAX: u64 = 64 << 20;
@@ -22,6 +25,9 @@ const KEPT_BYTES_MAX: u64 = 64 << 20;
 pub struct OpenSegment {
     path: PathBuf,
     file: Arc<DiskFile>,
+    encoder: SegmentEncoder,
+    /// What the last part takes in the file.
+    last_bytes: usize,
     /// Set if it belongs to an open archive.
     home: Option<Home>,
     /// All that was appended, if the segment can move to another disk.
@@ -43,7 +49,7 @@ struct Home {
 
 /// Where a part can be read again. It keeps the file open.
 #[derive(Clone, Debug)]
-pub struct WrittenPart(Place);
+pub struct WrittenPart(Place, Option<FileKey>);
 
 #[derive(Clone, Debug)]
 enum Place {
@@ -53,9 +59,13 @@ enum Place {
 
 impl WrittenPart {
     pub fn read(&self) -> std::io::Result<Bytes> {
-        match &self.0 {
-            Place::File { file, offset, length } => file.read_at(*offset, *length).map(Bytes::from),
-            Place::Memory(data) => Ok(data.clone()),
+        let stored = match &self.0 {
+            Place::File { file, offset, length } => file.read_at(*offset, *length)?.into(),
+            Place::Memory(data) => data.clone(),
+        };
+        match &self.1 {
+            Some(key) => Record::parse(&stored)?.open(key).map(Bytes::from),
+            None => Ok(stored),
         }
     }
 }
@@ -92,7 +102,7 @@ impl OpenSegment {
         Ok(Self::of_file(path, file.guarded_by(calls)))
     }
 
-    /// Creates the file in the folder of an archive or a disk. It must not exist, since a run never writes
+    /// Creates a plain file in the folder of an archive or a disk. It must not exist, since a run never writes
     /// a segment twice.
     pub fn create(archive: &Path, ledger: &LedgerId, number: SegmentNumber) -> Result<Self> {
         let path = layout::open_segment_path(archive, ledger, number);
@@ -102,7 +112,21 @@ impl OpenSegment {
 
     fn of_file(path: PathBuf, file: DiskFile) -> Self {
         let file = Arc::new(file);
-        Self { path, file, home: None, kept: None, length: 0, sound: true, has_unanswered_write: false }
+        Self {
+            path,
+            file,
+            encoder: SegmentEncoder::default(),
+            last_bytes: 0,
+            home: None,
+            kept: None,
+            length: 0,
+            sound: true,
+            has_unanswered_write: false,
+        }
+    }
+
+    pub(super) fn with_encoder(self, encoder: SegmentEncoder) -> Self {
+        Self { encoder, ..self }
     }
 
     fn disk(&self) -> Option<Arc<Disk>> {
@@ -117,11 +141,32 @@ impl OpenSegment {
     /// Appends and syncs a part, so that it survives a power failure. If there is no space, the file stays
     /// unchanged, and the part can be tried again.
     pub fn append(&mut self, part: &[u8]) -> Result<()> {
-        self.append_shared(&Bytes::copy_from_slice(part))
+        self.append_with(|encoder| encoder.encode(&Bytes::copy_from_slice(part)))
     }
 
-    /// The same without copying the part.
-    pub fn append_shared(&mut self, part: &Bytes) -> Result<()> {
+    /// The same without copying or hashing the part.
+    pub fn append_part(&mut self, part: &media::SegmentPart) -> Result<()> {
+        self.append_with(|encoder| {
+            encoder.encode_hashed(&part.data, &PartHashes { own: part.hash, running: part.running_hash })
+        })
+    }
+
+    /// The same for several parts, with one sync.
+    pub fn append_all(&mut self, parts: &[Bytes]) -> Result<()> {
+        self.append_with(|encoder| {
+            Vec::from_iter(parts.iter().map(|part| encoder.encode(part))).concat().into()
+        })
+    }
+
+    fn append_with(&mut self, encode: impl FnOnce(&mut SegmentEncoder) -> Bytes) -> Result<()> {
+        let (mut encoder, head_bytes) = (self.encoder.clone(), self.encoder.head_bytes());
+        let stored = encode(&mut encoder);
+        self.append_stored(&stored)?;
+        (self.encoder, self.last_bytes) = (encoder, stored.len().saturating_sub(head_bytes));
+        Ok(())
+    }
+
+    fn append_stored(&mut self, part: &Bytes) -> Result<()> {
         loop {
             let done = self.append_here(part);
             if done.is_ok() || !self.leave_failed_disk() {
@@ -198,11 +243,12 @@ impl OpenSegment {
         let Ok(mut moved) = Self::create_in(&archive, &home.ledger, home.number, self.length) else {
             return false;
         };
-        if moved.append_shared(&kept.concat().into()).is_err() {
+        if moved.append_stored(&kept.concat().into()).is_err() {
             moved.discard();
             return false;
         }
         tracing::info!(from = %self.path.display(), to = %moved.path.display(), "moved an open segment to another disk");
+        (moved.encoder, moved.last_bytes) = (self.encoder.clone(), self.last_bytes);
         let left = std::mem::replace(self, moved);
         if left.disk().is_some_and(|disk| disk.is_in_use()) {
             left.discard(); // nobody searches the first disk when it is back
@@ -210,14 +256,14 @@ impl OpenSegment {
         true
     }
 
-    /// The part that was appended last, which has `length` bytes.
-    pub fn last_part(&self, length: usize) -> WrittenPart {
-        let kept = self.kept.as_ref().and_then(|kept| kept.last()).filter(|part| part.len() == length);
-        let (file, length) = (self.file.clone(), length as u64);
-        WrittenPart(match kept {
-            Some(part) => Place::Memory(part.clone()),
-            None => Place::File { file, offset: self.length.saturating_sub(length), length },
-        })
+    /// The part that was appended last, by itself.
+    pub fn last_part(&self) -> WrittenPart {
+        let length = self.last_bytes as u64;
+        let place = match self.kept.as_ref().and_then(|kept| kept.last()) {
+            Some(stored) => Place::Memory(stored.slice(stored.len() - self.last_bytes..)),
+            None => Place::File { file: self.file.clone(), offset: self.length - length, length },
+        };
+        WrittenPart(place, self.encoder.key().cloned())
     }
 
     /// Does the file contain exactly the parts that were appended?

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 
-use media::read::{parse_fragment, rebuild_entry};
 use wire::proto::{self, ClockSetting, entry::Kind};
 use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, UnixMicros};
 
@@ -18,6 +17,7 @@ use super::moved_segments::{delete_if_moved, delete_open_if_moved};
 use super::transient::{is_transient, retry_transient};
 use super::{Archive, ArchiveError, Result, layout};
 use crate::disk_calls::{self, at_length, is_silence, on_disk};
+use crate::footage_files::rebuild_entry;
 
 /// A file with complete fragments but without an entry.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub struct RecoveredFile {
     /// The file, truncated after the last complete fragment.
     pub file: PathBuf,
     /// When its first frame arrived, in microseconds since that boot.
-    began_boot_us: Option<u64>,
+    began_boot_us: u64,
 }
 
 impl RecoveredFile {
@@ -41,8 +41,7 @@ impl RecoveredFile {
             self.segment.clock_offset_us.is_none() && self.ledger.origin.kind() == OriginKind::Recorder;
         let boot = archive.ledger(&self.ledger).and_then(|record| record.boot()).filter(|_| is_unchecked);
         let start = UnixMicros(self.segment.start_us);
-        let setting =
-            boot.zip(self.began_boot_us).map(|(boot, boot_us)| ClockSetting::of(boot, start, boot_us));
+        let setting = boot.map(|boot| ClockSetting::of(boot, start, self.began_boot_us));
         self.segment.unchecked_clock = setting.filter(|setting| !setting.is_checked());
     }
 
@@ -203,7 +202,7 @@ pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
     let io = |what| move |source| ArchiveError::Io { what, path: file.to_owned(), source };
     let bytes =
         retry_transient(|| at_length(file, |file| fs::read(file))).map_err(io("read open segment"))?;
-    let Ok(rebuilt) = rebuild_entry(SegmentNumber(0), &bytes) else { return Ok(None) };
+    let Some((rebuilt, first)) = rebuild_entry(&bytes) else { return Ok(None) };
     let length = rebuilt.valid_bytes as u64;
     let cut = move |file: &Path| {
         let open = OpenOptions::new().write(true).open(file)?;
@@ -211,12 +210,8 @@ pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
         open.sync_all()
     };
     retry_transient(|| on_disk(file, cut)).map_err(io("truncate incomplete segment"))?;
-    let first_fragment = rebuilt.segment.fragments.first().and_then(|first| {
-        let data = bytes.get(rebuilt.segment.header_bytes as usize..)?.get(..first.bytes as usize)?;
-        parse_fragment(&bytes::Bytes::copy_from_slice(data)).ok()
-    });
     Ok(Some(RecoveredFile {
-        began_boot_us: first_fragment.map(|first| first.info.first_arrival_boot_us),
+        began_boot_us: first.first_arrival_boot_us,
         ledger: rebuilt.ledger,
         number: rebuilt.number,
         segment: rebuilt.segment,

@@ -8,6 +8,7 @@ use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 use super::{Result, layout};
 use crate::disk_calls::{self, DiskFile};
+use crate::footage_files::EncryptedSegment;
 
 /// Enough for the header and the metadata of the first fragment, which are a few kB.
 const BEGINNING_BYTES: u64 = 64 << 10;
@@ -93,6 +94,9 @@ pub fn oldest_files(
 /// When the first frame arrived.
 fn start_of(path: &Path) -> Option<UnixMicros> {
     let file = DiskFile::open(path).ok()?;
+    if let Some(encrypted) = EncryptedSegment::read(&file).ok()? {
+        return Some(UnixMicros(encrypted.info(&file, 1)?.first_arrival_us));
+    }
     let length = file.length().ok()?.min(BEGINNING_BYTES);
     let bytes = file.read_at(0, length).ok()?;
     let header = Header::parse(&bytes).ok()?;
@@ -100,9 +104,15 @@ fn start_of(path: &Path) -> Option<UnixMicros> {
     Some(UnixMicros(first.first_arrival_us))
 }
 
-/// The end of a file's last complete fragment. Only the metadata of fragments is read.
+/// The end of a file's last complete fragment. Of a plain file, only the metadata is read.
 pub(crate) fn end_of(path: &Path) -> Option<UnixMicros> {
     let file = DiskFile::open(path).ok()?;
+    if let Some(encrypted) = EncryptedSegment::read(&file).ok()? {
+        return (1..encrypted.parts())
+            .rev()
+            .find_map(|part| encrypted.info(&file, part))
+            .map(|last| UnixMicros(last.end_us));
+    }
     let length = file.length().ok()?;
     let beginning = file.read_at(0, length.min(BEGINNING_BYTES)).ok()?;
     let mut offset = Header::parse(&beginning).ok()?.data.len() as u64;

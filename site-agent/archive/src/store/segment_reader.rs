@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use wire::entry::part_lengths;
@@ -11,6 +12,7 @@ use wire::{LedgerId, SegmentNumber, proto};
 use super::records::{InStore, LedgerRecord};
 use super::{ArchiveError, ArchiveReader, Result, SegmentEntry, in_ranges};
 use crate::disk_calls::DiskFile;
+use crate::footage_files::{EncryptedSegment, FootageKeys};
 
 /// The segment can be read completely even if it is deleted meanwhile.
 pub struct SegmentReader {
@@ -23,6 +25,12 @@ enum Source {
     File {
         file: DiskFile,
         path: PathBuf,
+    },
+    Encrypted {
+        file: DiskFile,
+        path: PathBuf,
+        records: EncryptedSegment,
+        keys: Arc<FootageKeys>,
     },
     /// From the object store.
     Fetched(Bytes),
@@ -37,7 +45,7 @@ impl ArchiveReader {
         }
         let path = self.segment_path(ledger, SegmentNumber(segment.number))?;
         match DiskFile::open(&path) {
-            Ok(file) => Ok(SegmentReader::new(Source::File { file, path }, segment)),
+            Ok(file) => self.file_reader(file, path, segment),
             Err(source) => {
                 let stored = self.store_reader(ledger, segment, |known| &known.stored_ranges)?;
                 let found = stored.or_else(|| self.original_reader(ledger, segment));
@@ -56,7 +64,15 @@ impl ArchiveReader {
         }
         let path = self.segment_path(&original, number).ok()?;
         let file = DiskFile::open(&path).ok()?;
-        Some(SegmentReader::new(Source::File { file, path }, segment))
+        self.file_reader(file, path, segment).ok()
+    }
+
+    fn file_reader(&self, file: DiskFile, path: PathBuf, segment: &proto::Segment) -> Result<SegmentReader> {
+        let source = match EncryptedSegment::read(&file).map_err(ArchiveError::io("read segment", &path))? {
+            Some(records) => Source::Encrypted { file, path, records, keys: self.inner.keys.clone() },
+            None => Source::File { file, path },
+        };
+        Ok(SegmentReader::new(source, segment))
     }
 
     /// Reads the segment from the object store, if it is in these ranges.
@@ -103,6 +119,18 @@ impl SegmentReader {
         }
     }
 
+    /// Never waits for a key. Without one, the part is encrypted, and comes with what the hub needs to open it.
+    pub fn part_for_hub(&self, part: u32) -> Result<(Bytes, Option<proto::Locked>)> {
+        match &self.source {
+            Source::Encrypted { file, records, keys, .. } if keys.key(&records.head).is_none() => {
+                let (data, locked) =
+                    records.locked_part(file, part as usize).map_err(|source| self.error(source))?;
+                Ok((data, Some(locked)))
+            }
+            _ => Ok((self.part(part)?, None)),
+        }
+    }
+
     pub fn whole(&self) -> Result<Bytes> {
         self.range(0, self.bytes)
     }
@@ -111,6 +139,13 @@ impl SegmentReader {
         match &self.source {
             Source::File { file, .. } => {
                 file.read_at(offset, length).map(Bytes::from).map_err(|source| self.error(source))
+            }
+            Source::Encrypted { file, records, keys, .. } => {
+                let key = keys.await_key(&records.head).map_err(|_| ArchiveError::NoKey)?;
+                records
+                    .range(file, &key, offset..offset.saturating_add(length))
+                    .map(Bytes::from)
+                    .map_err(|source| self.error(source))
             }
             Source::Fetched(bytes) => {
                 match offset.checked_add(length).filter(|end| *end <= bytes.len() as u64) {
@@ -124,7 +159,7 @@ impl SegmentReader {
 
     fn error(&self, source: io::Error) -> ArchiveError {
         let path = match &self.source {
-            Source::File { path, .. } => path.clone(),
+            Source::File { path, .. } | Source::Encrypted { path, .. } => path.clone(),
             Source::Fetched(_) => "of the object store".into(),
             Source::OtherArchive(_) => "of another node".into(),
         };

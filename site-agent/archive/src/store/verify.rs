@@ -11,16 +11,21 @@ use wire::proto::Segment;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq};
 
 use super::disks::{self, DiskNumber};
+use super::encryption::head_of;
 use super::index::Index;
 use super::query::in_ranges;
 use super::records::LedgerRecord;
 use super::{ArchiveError, Result, index_damage, layout, recover};
+use crate::compare::{FileCheckResult, check};
 
 /// The result of a verification.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct VerifyReport {
     /// Segments whose footage should be here.
     pub segments: u64,
+    /// Those of them that are encrypted. Their checksums find damage, but no forgery.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub encrypted: Option<u64>,
     /// Bytes read.
     pub bytes: u64,
     pub ledgers: u64,
@@ -241,11 +246,21 @@ impl Verifier<'_> {
 
     fn held(&mut self, ledger: &LedgerId, seq: Seq, segment: &Segment, path: PathBuf) {
         self.report.segments += 1;
-        match hash_file(&path) {
+        let found = match head_of(&path) {
+            Ok(Some(_)) => {
+                *self.report.encrypted.get_or_insert(0) += 1;
+                Ok((
+                    matches!(check(&path, segment, &mut |_, _| true), FileCheckResult::Intact),
+                    segment.bytes,
+                ))
+            }
+            _ => hash_file(&path).map(|(hash, bytes)| (hash.as_bytes().as_slice() == segment.hash, bytes)),
+        };
+        match found {
             Err(error) => self.bad(format!("{ledger} entry {seq}: can't read {}: {error}", path.display())),
-            Ok((hash, bytes)) => {
+            Ok((matches, bytes)) => {
                 self.report.bytes += bytes;
-                if hash.as_bytes().as_slice() != segment.hash || bytes != segment.bytes {
+                if !matches || bytes != segment.bytes {
                     self.bad(format!("{ledger} entry {seq}: {} doesn't match its entry", path.display()));
                 }
             }

@@ -15,7 +15,9 @@ pub use fragment::{ParsedFragment, fragment_info, frames_hash, parse_fragment};
 pub(crate) use fragment::{SampleRun, SampleTable, parse_movie_fragment};
 pub use frames::{SegmentFrames, picture_hash, segment_frames};
 pub use header::{Header, aac_config};
-pub use scan::{IntactPrefix, RecoveredSegment, ScannedFragment, SegmentAssembler, rebuild_entry, scan};
+pub use scan::{
+    IntactPrefix, RecoveredSegment, ScannedFragment, SegmentAssembler, follows, rebuild_entry, scan,
+};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {

@@ -59,7 +59,7 @@ pub fn scan(file: &[u8]) -> IntactPrefix {
 }
 
 /// Is this the next fragment of the same segment?
-fn follows(last: &FragmentBox, next: &FragmentBox) -> bool {
+pub fn follows(last: &FragmentBox, next: &FragmentBox) -> bool {
     last.fragment.checked_add(1) == Some(next.fragment)
         && last.segment == next.segment
         && last.ledger == next.ledger

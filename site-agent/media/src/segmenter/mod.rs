@@ -59,6 +59,8 @@ pub struct SegmentPart {
     /// 0 for the header, n for the nth fragment.
     pub part: u32,
     pub data: Bytes,
+    /// BLAKE3 of `data`.
+    pub hash: [u8; 32],
     /// BLAKE3 of the file up to the end of this part.
     pub running_hash: [u8; 32],
     /// When its first frame arrived. For a header: the frame for which it was created.

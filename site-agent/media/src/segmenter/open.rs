@@ -148,6 +148,7 @@ impl OpenSegment {
             segment: self.number,
             part: u32::try_from(self.fragments()).unwrap_or(u32::MAX),
             data,
+            hash: self.index.hash_of_last_part(),
             running_hash: self.hasher.finalize().into(),
             first_arrival: first,
             last_arrival: last,

@@ -292,6 +292,9 @@ impl ExportPlan {
         let choices = self.in_sight(segment_choices(segment));
         let Some((first, last)) = self.choose(&choices, (span, reach), ledger, number) else { return Ok(()) };
         let Some(piece) = FragmentRange::of(ledger, (seq, segment), [first, last]) else { return Ok(()) };
+        if archive.footage_keys().is_locked(ledger, seq) {
+            return Err(archive::ArchiveError::NoKey.into());
+        }
         let read = || self.others.reader(archive, ledger, segment)?.part(0);
         let header = if self.headers.contains_key(&piece.header) { None } else { unless_elsewhere(read())? };
         let lasts = piece.lasts_90k(segment);

@@ -251,7 +251,7 @@ fn commit(
 ) -> Result<()> {
     let mut file = context.archive.create_segment(ledger, SegmentNumber(segment.number))?;
     let written = match file.admits(segment.bytes) {
-        true => file.append(&parts.concat()),
+        true => file.append_all(parts),
         false => Err(ArchiveError::Full(context.archive.dir().to_owned())),
     };
     if let Err(error) = written {

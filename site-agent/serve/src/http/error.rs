@@ -121,6 +121,7 @@ impl From<ArchiveError> for ApiError {
     fn from(error: ArchiveError) -> Self {
         match error {
             ArchiveError::SearchTooWide(_) => Self::new(ErrorKind::InvalidRequest, error.to_string()),
+            ArchiveError::NoKey => Self::new(ErrorKind::Locked, error.to_string()),
             ArchiveError::Elsewhere(_) => Self::new(ErrorKind::NodeDown, error.to_string()),
             _ => Self::internal(error),
         }

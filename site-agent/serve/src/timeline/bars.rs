@@ -72,7 +72,16 @@ pub(crate) async fn get_bars(
             add_time_errors(shared, (&site, &stream), &mut sources)?;
             let clock = clock_periods(&overview.doubted);
             let other_devices = std::mem::take(&mut overview.other_devices);
-            let spans = spans(overview, resolution);
+            let mut spans = spans(overview, resolution);
+            let locked = shared.served.archive.footage_keys().locked_periods(&site, &stream, (from, to));
+            if !locked.is_empty() {
+                spans.extend(locked.into_iter().map(|(from_us, to_us)| BarSpan {
+                    from_us,
+                    to_us,
+                    state: BarState::Locked,
+                }));
+                spans = join(worst(spans), resolution);
+            }
             let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
             cameras.push(Bar { site, camera, stream: name, spans, sources, other_devices, clock });
         }

@@ -51,7 +51,9 @@ pub(crate) async fn get_coverage(
     blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
         let timeline = shared.timeline(&site, &stream, range)?;
-        Ok(Json(describe(&timeline, range, merged)))
+        let locked = shared.served.archive.footage_keys().locked_periods(&site, &stream, range);
+        let locked = locked.into_iter().map(|(from, to)| Period::new(from, to)).collect();
+        Ok(Json(Coverage { locked, ..describe(&timeline, range, merged) }))
     })
     .await
 }
@@ -79,6 +81,7 @@ pub(crate) fn describe(timeline: &Timeline, (from, to): (UnixMicros, UnixMicros)
         pending_s: totals.pending.as_secs_f64(),
         elsewhere_s: totals.elsewhere.as_secs_f64(),
         hidden_segments: timeline.hidden,
+        locked: Vec::new(),
         clock: clock_periods(timeline.doubted()),
         conflicts: timeline.conflicts.iter().map(conflict).collect(),
         other_devices: timeline.other_devices().to_vec(),

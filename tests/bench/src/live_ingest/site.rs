@@ -218,6 +218,7 @@ impl Camera<'_> {
             data: part.data,
             live: true,
             preview: None,
+            locked: None,
         })?;
         stream.write_all_chunks(&mut pieces).await.context("send a part")
     }

@@ -129,6 +129,7 @@ impl Recording {
             data: found.data.clone(),
             live,
             preview: None,
+            locked: None,
         })
     }
 

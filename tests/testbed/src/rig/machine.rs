@@ -12,6 +12,7 @@ pub(super) struct Machine {
     /// `None` until the first reboot.
     pub(super) boot_id_file: Mutex<Option<PathBuf>>,
     pub(super) environment: Mutex<Vec<String>>,
+    pub(super) runtime_dir: Mutex<Option<tempfile::TempDir>>,
 }
 
 impl Machine {
@@ -24,7 +25,10 @@ impl Machine {
             );
             line.push(file.display().to_string());
         }
-        let variables = [self.environment.lock().as_slice(), more].concat();
+        let mut variables = [self.environment.lock().as_slice(), more].concat();
+        variables.extend(
+            self.runtime_dir.lock().iter().map(|dir| format!("RUNTIME_DIRECTORY={}", dir.path().display())),
+        );
         if !variables.is_empty() {
             line.push("env".to_owned());
             line.extend(variables);

@@ -17,6 +17,7 @@ mod command_line;
 mod daemon;
 mod disks;
 mod emulated;
+mod encryption;
 mod gateway;
 mod install;
 mod lan;
@@ -48,6 +49,7 @@ pub use command_line::Printed;
 pub use daemon::{Daemon, Installed, Role};
 pub use disks::{FragileDisk, Share};
 pub use emulated::{EmulatedLine, EmulatedWan};
+pub use encryption::{encrypt_all_rigs, recovery_key_file};
 pub use gateway::Gateway;
 use install::Installer;
 pub use install::{authority, install_node, install_site};
@@ -83,6 +85,21 @@ pub struct Rig<N: Network = Cables> {
 }
 
 impl<N: Network> Rig<N> {
+    /// Makes the recovery key, and writes its fingerprint into every node's configuration. Returns that line.
+    pub fn name_recovery_key(&self) -> anyhow::Result<String> {
+        let line = encryption::make_recovery_key(self.dir())?;
+        self.hubs.iter().try_for_each(|node| {
+            node.change(|text| text.replace("\n[encryption]\n", &format!("\n[encryption]\n{line}\n")))
+        })?;
+        Ok(line)
+    }
+
+    /// Configures all daemons for [`Self::start_encrypted`].
+    pub fn encrypt_sites(&self) -> anyhow::Result<()> {
+        let line = self.name_recovery_key()?;
+        self.sites.iter().try_for_each(|site| site.encrypt(&line))
+    }
+
     /// Creates an installation in `dir`, which must not have one yet. Starts nothing.
     pub fn on(network: N, dir: &Path, plan: RigPlan) -> anyhow::Result<Self> {
         let count = plan.nodes;
@@ -131,6 +148,18 @@ impl<N: Network> Rig<N> {
     }
 
     pub fn start(&self) -> anyhow::Result<()> {
+        if encryption::is_for_all_rigs() { self.start_encrypted() } else { self.start_as_configured() }
+    }
+
+    /// Every site encrypts from its first frame on, and its address is confirmed.
+    pub fn start_encrypted(&self) -> anyhow::Result<()> {
+        self.encrypt_sites()?;
+        self.start_as_configured()?;
+        self.hubs[0].init_encryption(self.dir())?;
+        self.hubs[0].confirm_addresses(self.sites.len())
+    }
+
+    fn start_as_configured(&self) -> anyhow::Result<()> {
         self.start_hub()?;
         for site in 0..self.sites.len() {
             if self.installer.plan.cameras_of(site) == site {

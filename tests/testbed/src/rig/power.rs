@@ -16,6 +16,9 @@ impl Daemon {
         if self.is_running() {
             self.kill()?;
         }
+        if let Some(memory) = &*self.machine.runtime_dir.lock() {
+            std::fs::read_dir(memory)?.try_for_each(|file| std::fs::remove_file(file?.path()))?;
+        }
         // Beside the log, since tests wipe and replace the daemon's own folders.
         let file = self.log.with_extension("boot-id");
         let id = format!("{:032x}\n", u128::from_be_bytes(wire::clock::random_id()));

@@ -1,5 +1,6 @@
 //! What a data-protection officer asks for.
 
+mod encryption;
 mod hours;
 mod officer;
 mod sight;

@@ -22,7 +22,7 @@ const READING: &str = "getAbout listAuditRecords getAuthority getAuthorityFile d
     listPairs planNodeFailures listProblems getReport getReportCsv listRetention getRtspServer getScrub getSession \
     getOwnIdentity listSilences listSites listCameraRevisions listCameraSettings getCoverage diagnoseCamera listEvents export \
     play watchLive getMulticastFile getSegment getSegmentHeader getStill getEventMarks listSiteHolds getLabels getBacklog \
-    playFromCaseLink getSiteScrub getSiteSettings explainSite getStatus storeStatus listVerifications listTokens listUsers \
+    playFromCaseLink getSiteScrub getSiteSettings explainSite getStatus listEncryptingSites storeStatus listVerifications listTokens listUsers \
     listAlertChannels listUpdates getUpdate getReview listApprovals";
 
 struct Sweep<'a> {
@@ -209,6 +209,8 @@ fn store(sweep: &mut Sweep) {
     sweep.refuses("rotateStoreKey", nothing, "5 keys within a day");
     sweep.refuses("initStore", &json!({ "recovery_public_key": "a".repeat(43) }), "recovery");
     sweep.refuses("unlockStore", &json!({ "recovery_key": "guessed" }), "the text");
+    sweep.refuses("initEncryption", &json!({ "key": "a".repeat(64) }), "doesn't name this recovery key");
+    sweep.refuses("confirmAddresses", &json!({ "sites": { "shop-1": "guessed" } }), "doesn't wait");
     sweep.does("verifyStore", &json!({ "accept_loss": true, "sample_percent": 100, "patience_s": 1 }));
     sweep.does("stopVerifications", nothing);
     sweep.does("startScrub", nothing);

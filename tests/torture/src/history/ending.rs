@@ -79,6 +79,10 @@ impl<N: Lines> Player<N> {
         self.end_drains_without_room(nodes[0])?;
         self.lengthen_all(nodes[0])?;
         self.review(nodes[0])?;
+        if self.stage.layout.encrypt && self.stage.layout.pair_and_gateway {
+            // A pair shares its address. In other layouts, keys must come back without help.
+            self.stage.hubs[nodes[0]].holdfast("encryption confirm --all --yes")?;
+        }
         let gone = self.stage.sites.iter().zip(&self.sites).filter(|(_, model)| model.is_gone);
         let gone: Vec<_> = gone.map(|(site, _)| site.name.as_str()).collect();
         // The model has given up the cases whose every copy may have been on lost disks, and the hub is right to report those.

@@ -66,7 +66,7 @@ impl Outcome {
     }
 }
 
-pub fn run(args: &Args, seed: u64) -> anyhow::Result<Outcome> {
+pub fn run(args: &Args, seed: u64, encrypt: bool) -> anyhow::Result<Outcome> {
     let mut history = match (&args.replay, args.plant) {
         (Some(file), _) => {
             let text = std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
@@ -79,6 +79,7 @@ pub fn run(args: &Args, seed: u64) -> anyhow::Result<Outcome> {
         (None, None) => History::random(seed, args.seconds),
     };
     history.layout.locked |= args.locked;
+    history.layout.encrypt |= encrypt;
     eprintln!("{history}");
     let play = |history: &History| play::play(history, seed, args.release.as_deref());
     let played = play(&history)?;

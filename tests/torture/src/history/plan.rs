@@ -25,6 +25,9 @@ pub(super) struct Layout {
     /// Changes that delete something wait, at the hub and at the sites.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) waits: bool,
+    /// Sites encrypt their footage, and lose its keys at each reboot.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) encrypt: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -263,7 +266,14 @@ impl History {
             operation(19, Operation::Shorten { site: 0 }),
             operation(50, Operation::Lengthen { site: 0 }),
         ];
-        let layout = Layout { nodes: 1, store: true, locked: false, pair_and_gateway: false, waits: false };
+        let layout = Layout {
+            nodes: 1,
+            store: true,
+            locked: false,
+            pair_and_gateway: false,
+            waits: false,
+            encrypt: false,
+        };
         Self { layout, steps }
     }
 

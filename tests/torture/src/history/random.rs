@@ -189,6 +189,7 @@ impl History {
             nodes: if chance.random_bool(0.75) { 3 } else { 1 },
             store: chance.random_bool(0.6),
             locked: false,
+            encrypt: false,
             pair_and_gateway: chance.random_bool(0.3),
             waits: chance.random_bool(0.35),
         };

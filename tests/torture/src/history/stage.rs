@@ -166,6 +166,9 @@ impl<N: Lines> Stage<N> {
     }
 
     fn configure(&self) -> anyhow::Result<()> {
+        if self.layout.encrypt {
+            self.encrypt_sites()?;
+        }
         let wait_s = self.wait() / SECOND;
         for node in &self.hubs {
             node.change(|text| {
@@ -221,6 +224,10 @@ impl<N: Lines> Stage<N> {
         if self.layout.pair_and_gateway {
             self.pair(Pair::FIRST, "")?;
             self.await_pair(Pair::FIRST, 1)?;
+        }
+        if self.layout.encrypt {
+            self.hubs[0].init_encryption(self.dir())?;
+            self.hubs[0].confirm_addresses(SITES)?;
         }
         self.sites.iter().try_for_each(|site| {
             eventually(&format!("{} records", site.name), PATIENCE, || {

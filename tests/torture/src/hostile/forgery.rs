@@ -71,6 +71,7 @@ impl Segment {
             data: data.clone(),
             live: false,
             preview: None,
+            locked: None,
         };
         [
             part(0, hash(&[&self.header]), &self.header),

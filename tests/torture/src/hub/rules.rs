@@ -137,6 +137,7 @@ const RULES: &[Rule] = &[
     rule("/report", Changed).with("{past}").without(&["storage_days"]),
     rule("/retention", Unchanged),
     rule("/review", Unchanged),
+    rule("/encryption", Unchanged),
     rule("/session", Unchanged),
     rule("/silences", Unchanged),
     rule("/sites", Changed).live(),

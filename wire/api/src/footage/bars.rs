@@ -64,6 +64,8 @@ pub struct BarSpan {
 pub enum BarState {
     /// Recorded by a standby.
     Standby,
+    /// Recorded and encrypted, and this machine lacks the key.
+    Locked,
     /// Recorded, and it stays at the site.
     AtSite,
     /// Recorded, and still to come.

@@ -42,6 +42,9 @@ pub struct Coverage {
     /// Footage whose times are wrong or may be, if it is stored under this range or may have been recorded in it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub clock: Vec<ClockPeriod>,
+    /// At a site: times whose footage is encrypted with a key that the hub has yet to give back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub locked: Vec<Period>,
 }
 
 /// A time with one state.

@@ -51,6 +51,9 @@ pub struct AgentStatus {
     /// What has become of the settings from the hub. Null if it has sent none.
     #[serde(default)]
     pub settings: Option<SettingsReport>,
+    /// Absent if it has never been asked to encrypt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encryption: Option<super::SiteEncryption>,
     /// Null before the first forecast.
     pub forecast: Option<Vec<PredictedFootageLoss>>,
     pub workers: Vec<Worker>,

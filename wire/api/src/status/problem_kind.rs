@@ -102,6 +102,10 @@ pub enum ProblemKind {
     LineBudgetUsedUp,
     CameraDeviceChanged,
     NodeOverloaded,
+    NotEncrypting,
+    PlainFootage,
+    FootageLocked,
+    KeysWithheld,
     #[serde(other)]
     Other,
 }
@@ -571,6 +575,26 @@ impl ProblemKind {
                 Warning,
                 "Footage arrives late, and a recorder that loses its power is taken over later than usual.",
                 "It passes if many sites have just reconnected. Otherwise give the node more cores, or add a node.",
+            ),
+            Self::NotEncrypting => (
+                Warning,
+                "Whoever takes the recorder can watch this footage.",
+                "Remove the cause. Encryption then begins by itself.",
+            ),
+            Self::PlainFootage => (
+                Notice,
+                "Whoever takes the recorder may be able to watch footage.",
+                "Earlier footage goes with the site's retention. Swap should be off, or encrypted.",
+            ),
+            Self::FootageLocked => (
+                Warning,
+                "Nothing is lost, but this footage doesn't play at the site.",
+                "Connect the site, and run `holdfast encryption status` at the hub. If the recorder is stolen, revoke it.",
+            ),
+            Self::KeysWithheld => (
+                Notice,
+                "The site's footage stays locked after a power cut, and it may get no repairs from the hub.",
+                "Run `holdfast encryption status` at the hub.",
             ),
             Self::Other => (Warning, "", ""),
         }

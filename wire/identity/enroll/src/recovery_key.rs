@@ -1,4 +1,4 @@
-//! The recovery key opens everything that a hub keeps in its object store. The hub itself knows only its public half.
+//! The recovery key opens everything that a hub keeps in its object store, and what sites encrypt. The hub itself doesn't have it.
 //!
 //! Its text is `holdfast-recovery-` and 17 groups of four hex digits, of which the last is a checksum.
 
@@ -8,6 +8,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use anyhow::{Result, anyhow};
+use wire::footage_key::HubSecret;
 use wire::seal::OpeningKey;
 
 const PREFIX: &str = "holdfast-recovery-";
@@ -90,6 +91,11 @@ impl RecoveryKey {
 
     pub fn opening_key(&self) -> OpeningKey {
         OpeningKey::derive(&self.0)
+    }
+
+    /// The hub's key for sites that encrypt.
+    pub fn hub_secret(&self) -> HubSecret {
+        HubSecret::of_recovery_key(&self.opening_key())
     }
 
     /// As the control log has it.

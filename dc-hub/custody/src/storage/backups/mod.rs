@@ -297,6 +297,7 @@ pub fn differs_in_substance(before: &ControlState, now: &ControlState) -> bool {
         && (before.generation(), before.deletion_suspended()) == (now.generation(), now.deletion_suspended())
         && (before.nodes(), before.hosts(), before.store()) == (now.nodes(), now.hosts(), now.store())
         && Arc::ptr_eq(before.accounts(), now.accounts())
+        && before.encryption() == now.encryption()
         && (before.issuers(), before.joins()) == (now.issuers(), now.joins())
         && (before.storage(), before.retention_rules()) == (now.storage(), now.retention_rules())
         && before.review() == now.review()

@@ -88,6 +88,10 @@ impl ControlState {
             ControlCommand::MoveVault { site, from, to } => self.move_vault(at, site, *from, *to),
             ControlCommand::MoveVaults { from, sites, reason } => self.move_vaults(at, *from, sites, *reason),
             ControlCommand::SetElsewhere { site, node, period } => self.set_elsewhere(site, *node, *period),
+            ControlCommand::Encryption(command) => {
+                Arc::make_mut(&mut self.encryption).apply(command);
+                Ok(Vec::new())
+            }
             ControlCommand::Losses(command) => self.note_losses(command),
             ControlCommand::AssignStandby { site, host } => self.assign_standby(site, host.as_ref()),
             ControlCommand::ShareRoomByPriority => {

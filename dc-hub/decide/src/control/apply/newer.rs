@@ -62,6 +62,7 @@ impl ControlState {
         self.add_revoked_hosts(newer, &mut said);
         said.extend(Arc::make_mut(&mut self.issuers).add_from(&newer.issuers));
         self.add_cases(newer, &mut said);
+        Arc::make_mut(&mut self.encryption).add_from(&newer.encryption);
         if let (Some(own), Some(later)) = (&self.store, &newer.store)
             && later.keys.len() > own.keys.len()
             && later.keys.starts_with(&own.keys)

@@ -59,6 +59,7 @@ impl Settings {
                 windows: own.windows.as_ref().or(other.windows.as_ref()).cloned(),
                 limits: own.limits.as_ref().or(other.limits.as_ref()).cloned(),
                 tier: own.tier.or(other.tier),
+                encrypt: own.encrypt.or(other.encrypt),
             },
             hub: RetentionRule {
                 age: self.hub.age.or(wider.hub.age),

@@ -23,6 +23,7 @@ use super::certificate::RestoreApproval;
 use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::{AuthorityDecision, AuthorityReason, GaveWay};
 use super::drill::{Drill, DrillKind, DrillPolicy, LastDrill};
+use super::encryption::EncryptionRecord;
 use super::expiry::SiteExpiry;
 use super::fleet::FleetRecord;
 use super::footage_period::FootagePeriod;
@@ -93,6 +94,8 @@ pub struct ControlState {
     pub(super) updates: Arc<UpdateRegistry>,
     #[serde(default, skip_serializing_if = "Waits::is_empty")]
     pub(super) waits: Arc<Waits>,
+    #[serde(default, skip_serializing_if = "EncryptionRecord::is_empty")]
+    pub(super) encryption: Arc<EncryptionRecord>,
     #[serde(default, skip_serializing_if = "LogFormat::is_first")]
     pub(super) format: LogFormat,
     #[serde(skip)]
@@ -447,6 +450,10 @@ impl ControlState {
 
     pub fn fleet(&self) -> &Arc<FleetRecord> {
         &self.fleet
+    }
+
+    pub fn encryption(&self) -> &Arc<EncryptionRecord> {
+        &self.encryption
     }
 
     pub fn alerts(&self) -> &Arc<AlertRecord> {

@@ -19,6 +19,7 @@ export const exporting = {
     arriving: 'Some footage has not arrived yet. Export later to include it.',
     unknown: 'Some of this time has not been reported yet.',
     elsewhere: 'Some of this time is on a hub node that is down. Export it when that node is back.',
+    locked: 'Some footage is locked until the hub gives its key back.',
     expired: 'Some footage has expired.',
     not_scheduled: 'For some of this time no recording was scheduled.',
   },

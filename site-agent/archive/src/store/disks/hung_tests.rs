@@ -41,7 +41,7 @@ fn an_open_segment_moves_to_another_disk_and_is_not_recovered_when_its_first_is_
     let (parts, entry) = segment(&ledger, 0);
     let mut open = archive.create_segment(&ledger, NUMBER).unwrap();
     parts[..3].iter().for_each(|part| open.append(part).unwrap());
-    let earlier = open.last_part(parts[2].len());
+    let earlier = open.last_part();
     scene.mv("second", "unplugged");
     try_at_once(&mut checks);
     parts[3..].iter().for_each(|part| open.append(part).unwrap());

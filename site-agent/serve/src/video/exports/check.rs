@@ -1,11 +1,11 @@
 //! Verifies a file as it is on the disk, so that job and report say only what a recipient will find.
 
-use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 use api::footage::{BarSpan, BarState, FileCheck, FileGap, FileVerdict, FootageSource, SourcePeriod};
 use api::status::human;
+use archive::footage_files::{ExportFile, FootageKeys};
 use media::proof::{
     DeclaredGap, FootageRole, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict, caveats, hex,
     statements, verify_export_with,
@@ -30,7 +30,7 @@ pub(super) fn sha256(bytes: &[u8]) -> String {
 }
 
 struct Hashing {
-    file: File,
+    file: ExportFile,
     context: Context,
 }
 
@@ -42,14 +42,14 @@ impl Read for Hashing {
     }
 }
 
-pub(super) fn sha256_of_file(path: &Path) -> io::Result<String> {
-    let mut hashing = Hashing { file: File::open(path)?, context: Context::new(&SHA256) };
+pub(super) fn sha256_of_file(keys: &FootageKeys, path: &Path) -> io::Result<String> {
+    let mut hashing = Hashing { file: ExportFile::open(keys, path)?, context: Context::new(&SHA256) };
     io::copy(&mut hashing, &mut io::sink())?;
     Ok(hex(hashing.context.finish().as_ref()))
 }
 
-pub(super) fn read_back(path: &Path, authority: Authority) -> io::Result<Checked> {
-    let mut hashing = Hashing { file: File::open(path)?, context: Context::new(&SHA256) };
+pub(super) fn read_back(keys: &FootageKeys, path: &Path, authority: Authority) -> io::Result<Checked> {
+    let mut hashing = Hashing { file: ExportFile::open(keys, path)?, context: Context::new(&SHA256) };
     let trust = Trust { authority: (!authority.roots.is_empty()).then_some(authority), ..Trust::default() };
     let report = verify_export_with(BufReader::with_capacity(BUFFER_BYTES, &mut hashing), &trust);
     // A check that fails may not read to the end.
@@ -149,7 +149,7 @@ mod tests {
     fn the_fingerprint_is_of_the_whole_file_even_if_the_check_stops_early() {
         let (file, content) = (tempfile::NamedTempFile::new().unwrap(), vec![0; 3 * BUFFER_BYTES]);
         std::fs::write(file.path(), &content).unwrap();
-        let checked = read_back(file.path(), Authority::default()).unwrap();
+        let checked = read_back(&FootageKeys::default(), file.path(), Authority::default()).unwrap();
         assert_eq!((checked.report.verdict, checked.sha256), (Verdict::Failed, sha256(&content)));
         assert!(sha256(b"abc").starts_with("ba7816bf8f01cfea"));
     }

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use access::Caller;
 use api::footage::{BUNDLE_FILE, ExportedFile, Job, JobState, REPORT_FILE};
+use archive::footage_files::{ExportFile, is_locked};
 use axum::Extension;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
@@ -139,8 +140,12 @@ async fn open(
     if let Some(hub) = shared.hub_of(job) {
         return hub.open(job.id.clone(), name.to_owned(), part).await;
     }
-    let opened = tokio::fs::File::open(shared.exports.folder(&job.id).join(name)).await;
-    let mut file = opened.map_err(ApiError::internal)?.into_std().await;
+    let (archive, path) = (shared.served.archive.read_only(), shared.exports.folder(&job.id).join(name));
+    let opened = tokio::task::spawn_blocking(move || ExportFile::open(archive.footage_keys(), &path)).await;
+    let mut file = opened.map_err(ApiError::internal)?.map_err(|error| match is_locked(&error) {
+        true => ApiError::new(ErrorKind::Locked, error.to_string()),
+        false => ApiError::internal(error),
+    })?;
     file.seek(SeekFrom::Start(part.start)).map_err(ApiError::internal)?;
     Ok(Box::new(file.take(part.end - part.start)))
 }

@@ -1,11 +1,12 @@
 //! Makes a masked copy from an export, which is then deleted and was never among its job's files.
 
-use std::fs::{self, File};
-use std::io::{self, BufReader, Write};
+use std::fs;
+use std::io::{self, BufReader, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::time::Duration;
 
 use api::footage::{ExportedFile, Job, Masking};
+use archive::footage_files::{ExportFile, FootageKeys};
 use media::VideoCodec;
 use media::proof::{Report, mask_statement, verdict_line};
 use playback::masking::{Canvas, Painter};
@@ -32,6 +33,7 @@ pub(super) struct MaskedCopy<'a> {
     pub(super) job: &'a Job,
     pub(super) masking: &'a Masking,
     pub(super) signer: Signer,
+    pub(super) keys: &'a FootageKeys,
     /// It is told the share that is done and the bytes so far, and can end the work.
     pub(super) go_on: &'a dyn Fn(f64, u64) -> io::Result<()>,
 }
@@ -39,13 +41,15 @@ pub(super) struct MaskedCopy<'a> {
 impl MaskedCopy<'_> {
     pub(super) fn replace(&self, folder: &Path, original: &ReportedFile) -> io::Result<ReportedFile> {
         let name = format!("{}_masked.mp4", original.file.name.trim_end_matches(".mp4"));
-        let (path, source) = (folder.join(&name), File::open(folder.join(&original.file.name))?);
+        let (path, source) =
+            (folder.join(&name), ExportFile::open(self.keys, &folder.join(&original.file.name))?);
         fs::remove_file(folder.join(&original.file.name))?;
-        self.write(source, &original.report, &path).inspect_err(|_| drop(fs::remove_file(&path)))?;
-        let Checked { report, sha256 } = check::read_back(&path, self.signer.authority())?;
+        let bytes =
+            self.write(source, &original.report, &path).inspect_err(|_| drop(fs::remove_file(&path)))?;
+        let Checked { report, sha256 } = check::read_back(self.keys, &path, self.signer.authority())?;
         let file = ExportedFile {
             name,
-            bytes: fs::metadata(&path)?.len(),
+            bytes,
             sha256: Some(sha256),
             check: Some(check::file_check(&report, &LocalTimes::of(self.job))),
             codec: Some(VideoCodec::H264.name().to_owned()),
@@ -54,7 +58,7 @@ impl MaskedCopy<'_> {
         Ok(ReportedFile { file, report })
     }
 
-    fn write(&self, source: File, original: &Report, path: &Path) -> io::Result<()> {
+    fn write(&self, source: ExportFile, original: &Report, path: &Path) -> io::Result<u64> {
         if !original.ok {
             return Err(io::Error::other(format!(
                 "its original fails the check: {}",
@@ -63,20 +67,25 @@ impl MaskedCopy<'_> {
         }
         // The daemon's runtime may end while this thread still works.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (copy, times, range) =
-            (File::create(path)?, LocalTimes::of(self.job), (self.job.from_us, self.job.to_us));
+        let (mut copy, times, range) = (
+            ExportFile::create(self.keys, path)?,
+            LocalTimes::of(self.job),
+            (self.job.from_us, self.job.to_us),
+        );
         let caption = |at| times.zoned(at).strftime("%F %T %:z").to_string();
         let (mut canvas, mut frames) = (None, 0);
-        media::masked_copy::write(BufReader::new(source), &copy, |piece| {
-            (self.go_on)(frames as f64 / original.frames.max(1) as f64, copy.metadata()?.len())?;
+        media::masked_copy::write(BufReader::new(source), &mut copy, |piece| {
+            (self.go_on)(frames as f64 / original.frames.max(1) as f64, fs::metadata(path)?.len())?;
             frames += piece.times.len();
             let canvas = *canvas
                 .get_or_insert(Canvas::for_size(piece.pictures.track.width, piece.pictures.track.height));
             runtime.block_on(Painter { masking: self.masking, range, canvas, caption: &caption }.paint(piece))
         })?;
-        let mut copy = File::options().read(true).append(true).open(path)?;
-        let statement = mask_statement(&copy, original, serde_json::to_value(self.masking)?, &self.signer)?;
+        copy.rewind()?;
+        let statement =
+            mask_statement(&mut copy, original, serde_json::to_value(self.masking)?, &self.signer)?;
+        copy.seek(SeekFrom::End(0))?;
         copy.write_all(&statement)?;
-        copy.sync_all()
+        copy.finish()
     }
 }

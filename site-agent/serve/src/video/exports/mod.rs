@@ -170,7 +170,8 @@ impl ApiState {
         let to_convert = streams.iter().filter(|one| one.to_convert.is_some()).count();
         let mut cameras_done = count - to_convert as f64 * (1.0 - ORIGINAL_SHARE);
         // After all originals, so that no copy takes their room. A case without a copy is still evidence.
-        let mut copies = ViewingCopies::in_folder(&folder);
+        let keys = self.served.archive.footage_keys();
+        let mut copies = ViewingCopies::in_folder(keys, &folder);
         for (index, ExportedStream { reported, to_convert }) in streams.iter_mut().enumerate() {
             let Some(length) = *to_convert else { continue };
             let go_on = |done: f64, bytes: u64| match progress(cameras_done + done * (1.0 - ORIGINAL_SHARE)) {
@@ -180,8 +181,13 @@ impl ApiState {
                 false => Err(io::Error::other("the export was deleted")),
             };
             if let Some(masking) = &job.masking {
-                let copy =
-                    MaskedCopy { job: &job, masking, signer: self.served.archive.signer(), go_on: &go_on };
+                let copy = MaskedCopy {
+                    job: &job,
+                    keys,
+                    masking,
+                    signer: self.served.archive.signer(),
+                    go_on: &go_on,
+                };
                 *reported = copy
                     .replace(&folder, reported)
                     .map_err(|why| ApiError::internal(format!("no masked copy was made: {why}")))?;

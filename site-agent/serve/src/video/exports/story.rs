@@ -1,6 +1,5 @@
 //! What a case of clips has besides its videos: their events, and its stills.
 
-use std::fs::File;
 use std::io::Write;
 
 use api::events::{TypedEvent, kinds};
@@ -9,6 +8,7 @@ use archive::others::search_events;
 use archive::{EventOrder, EventSearch};
 use playback::still::{FULL_WIDTH, decode, read};
 
+use archive::footage_files::ExportFile;
 use wire::text::is_shown;
 
 use super::check;
@@ -72,7 +72,9 @@ fn make_still(
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(ApiError::internal)?;
     let picture = runtime.block_on(decode(footage, skip, FULL_WIDTH))?;
     let name = format!("still-{number:02}_{site}_{}.jpg", stream.camera());
-    let mut file = File::create(shared.exports.folder(&job.id).join(&name)).map_err(ApiError::internal)?;
-    file.write_all(&picture).and_then(|()| file.sync_all()).map_err(ApiError::internal)?;
+    let mut file =
+        ExportFile::create(shared.served.archive.footage_keys(), &shared.exports.folder(&job.id).join(&name))
+            .map_err(ApiError::internal)?;
+    file.write_all(&picture).and_then(|()| file.finish()).map_err(ApiError::internal)?;
     Ok(StillFile { name, bytes: picture.len() as u64, sha256: check::sha256(&picture) })
 }

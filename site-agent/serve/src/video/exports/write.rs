@@ -1,13 +1,14 @@
 //! Writes and checks the video of one camera or clip.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs;
 use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
 use api::footage::{Case, ExportedFile, Job, JobPart, VideoTime};
 use api::status::human;
+use archive::footage_files::ExportFile;
 use media::proof::DeclaredCase;
 use media::seekable::SeekableWriter;
 use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, Selection};
@@ -127,8 +128,8 @@ impl ApiState {
             user: Some(job.exported_by.as_ref().unwrap_or(&job.by).clone()),
             case: job.case.clone().map(|Case { number, reason }| DeclaredCase { number, reason }),
         };
-        let file = File::create(path).map_err(ApiError::internal)?;
-        let mut writer = SeekableWriter::begin(&file).map_err(ApiError::internal)?;
+        let mut file = ExportFile::create(archive.footage_keys(), path).map_err(ApiError::internal)?;
+        let mut writer = SeekableWriter::begin(&mut file).map_err(ApiError::internal)?;
         let (mut bytes, mut checked) = (0, 0);
         let mut export = Export::begin(archive, tails, plan).by(author);
         for (number, piece) in (&mut export).enumerate() {
@@ -144,8 +145,9 @@ impl ApiState {
             }
         }
         let bytes = writer.finish().map_err(ApiError::internal)?;
-        file.sync_all().map_err(ApiError::internal)?;
-        let checked = check::read_back(path, archive.signer().authority()).map_err(ApiError::internal)?;
+        file.finish().map_err(ApiError::internal)?;
+        let checked = check::read_back(archive.footage_keys(), path, archive.signer().authority())
+            .map_err(ApiError::internal)?;
         Ok(Some(WrittenFile { bytes, checked, times: export.summary().times }))
     }
 

@@ -101,6 +101,7 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
     }
     problems.extend(agent.uplink.lines.iter().flat_map(|line| line.problems(&agent.site)));
     problems.extend(store_overdue(agent, now));
+    problems.extend(agent.encryption.iter().flat_map(super::SiteEncryption::problems));
     if let Some(report) = &agent.settings {
         problems.extend(settings::problems(&agent.site, &report.exceptions, now));
     }

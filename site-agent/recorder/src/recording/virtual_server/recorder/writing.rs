@@ -91,7 +91,7 @@ impl Recorder {
         }
         let written = self.with_disk(|context| {
             check_space(context, &open.file, part.data.len() as u64)?;
-            open.file.append_shared(&part.data).map(|()| Some(open.file.last_part(part.data.len())))
+            open.file.append_part(part).map(|()| Some(open.file.last_part()))
         });
         if written.is_some() {
             self.logged_error = None;

@@ -1,0 +1,8 @@
+//! The hub's part in the encryption at sites. See `docs/design/encryption.md`.
+
+pub mod http;
+mod hub_keys;
+mod release;
+
+pub use hub_keys::{HubKeys, hold_key};
+pub use release::{KeyRelease, Recorder};

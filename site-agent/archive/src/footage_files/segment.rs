@@ -1,0 +1,187 @@
+//! Segment files, whose records are their parts. All but reading the pictures works without a key.
+
+use std::io;
+use std::ops::Range;
+
+use bytes::Bytes;
+use media::SegmentIndex;
+use media::read::{RecoveredSegment, follows, fragment_info};
+use prost::Message;
+use wire::footage_key::FileKey;
+use wire::proto::{FragmentBox, Locked};
+use wire::{LedgerId, SegmentNumber};
+
+use super::format::{FRONT_BYTES, HEAD_BYTES, Head, Record, damaged};
+use crate::disk_calls::DiskFile;
+
+/// Turns the parts of one segment, in order, into the bytes of its file. The default leaves them as they are.
+#[derive(Clone, Default)]
+pub struct SegmentEncoder {
+    key: Option<FileKey>,
+    /// Until the first part.
+    head: Vec<u8>,
+    hasher: Option<Box<blake3::Hasher>>,
+}
+
+/// BLAKE3 of a part, and of its file up to its end.
+pub(crate) struct PartHashes {
+    pub(crate) own: [u8; 32],
+    pub(crate) running: [u8; 32],
+}
+
+impl SegmentEncoder {
+    pub(super) fn encrypting(head: &Head, key: FileKey) -> Self {
+        Self { key: Some(key), head: head.encode(), hasher: None }
+    }
+
+    pub(crate) fn key(&self) -> Option<&FileKey> {
+        self.key.as_ref()
+    }
+
+    /// How many of the next bytes belong to no part.
+    pub(crate) fn head_bytes(&self) -> usize {
+        self.head.len()
+    }
+
+    pub fn encode(&mut self, part: &Bytes) -> Bytes {
+        if self.key.is_none() {
+            return part.clone();
+        }
+        let running = self.hasher.get_or_insert_default().update(part).finalize().into();
+        self.encode_hashed(part, &PartHashes { own: blake3::hash(part).into(), running })
+    }
+
+    /// Saves a recorder from hashing twice. A file takes either this or [`Self::encode`] for all its parts.
+    pub(crate) fn encode_hashed(&mut self, part: &Bytes, hashes: &PartHashes) -> Bytes {
+        let Some(key) = &self.key else { return part.clone() };
+        let note =
+            [hashes.running.to_vec(), fragment_info(part).unwrap_or_default().encode_to_vec()].concat();
+        let mut stored = std::mem::take(&mut self.head);
+        Record::append(&mut stored, key, &hashes.own, &note, part);
+        stored.into()
+    }
+}
+
+fn parse_note(note: &[u8]) -> Option<(blake3::Hash, FragmentBox)> {
+    let (running, info) = note.split_first_chunk()?;
+    Some((blake3::Hash::from_bytes(*running), FragmentBox::decode(info).ok()?))
+}
+
+/// The entry for the intact beginning of a file of either kind, and what its first fragment says about itself.
+pub fn rebuild_entry(file: &[u8]) -> Option<(RecoveredSegment, FragmentBox)> {
+    if Head::parse(file).ok()?.is_none() {
+        let rebuilt = media::read::rebuild_entry(SegmentNumber(0), file).ok()?;
+        let first = fragment_info(file.get(rebuilt.segment.header_bytes as usize..)?).ok()?;
+        return Some((rebuilt, first));
+    }
+    let header =
+        Record::parse(&file[HEAD_BYTES..]).ok().filter(|header| parse_note(header.note).is_some())?;
+    let mut index = SegmentIndex::begin_hashed(SegmentNumber(0), header.text.len(), header.hash());
+    let (mut valid_bytes, mut first, mut last) = (HEAD_BYTES + header.stored_bytes(), None, None);
+    while let Ok(record) = Record::parse(&file[valid_bytes..])
+        && let Some((running, info)) = parse_note(record.note)
+        && last.as_ref().is_none_or(|(_, before)| follows(before, &info))
+    {
+        index.push_hashed(&info, record.text.len(), record.hash());
+        valid_bytes += record.stored_bytes();
+        first.get_or_insert_with(|| info.clone());
+        last = Some((running, info));
+    }
+    let (first, segment) = (first?, index.finish(last?.0));
+    let ledger = LedgerId::from_proto(first.ledger.as_ref()).ok()?;
+    Some((RecoveredSegment { segment, ledger, number: SegmentNumber(first.segment), valid_bytes }, first))
+}
+
+/// Where the records of an encrypted file are, as far as they are complete.
+pub(crate) struct EncryptedSegment {
+    pub(crate) head: Head,
+    parts: Vec<Place>,
+    /// Nothing follows the last record.
+    pub(crate) is_whole: bool,
+}
+
+struct Place {
+    stored: Range<u64>,
+    plain: Range<u64>,
+}
+
+impl EncryptedSegment {
+    /// `None` for a plain file.
+    pub(crate) fn read(file: &DiskFile) -> io::Result<Option<Self>> {
+        let Some(head) = Head::read(file)? else { return Ok(None) };
+        let (length, mut parts, mut stored, mut plain) = (file.length()?, Vec::new(), HEAD_BYTES as u64, 0);
+        while stored + FRONT_BYTES as u64 <= length {
+            let (note, text) =
+                Record::lengths(&file.read_at(stored, FRONT_BYTES as u64)?).ok_or_else(damaged)?;
+            let place = Place {
+                stored: stored..stored + (FRONT_BYTES + note + text) as u64,
+                plain: plain..plain + text as u64,
+            };
+            if note + text == 0 || place.stored.end > length {
+                break;
+            }
+            (stored, plain) = (place.stored.end, place.plain.end);
+            parts.push(place);
+        }
+        Ok(Some(Self { head, parts, is_whole: stored == length }))
+    }
+
+    pub(crate) fn parts(&self) -> usize {
+        self.parts.len()
+    }
+
+    pub(crate) fn plain_bytes(&self) -> u64 {
+        self.parts.last().map_or(0, |last| last.plain.end)
+    }
+
+    fn stored(&self, file: &DiskFile, part: usize) -> io::Result<Vec<u8>> {
+        let stored = &self.parts.get(part).ok_or_else(damaged)?.stored;
+        file.read_at(stored.start, stored.end - stored.start)
+    }
+
+    /// Checks a part. Returns its length, and the hash of the plain file up to its end.
+    pub(crate) fn check(&self, file: &DiskFile, part: usize) -> io::Result<(usize, blake3::Hash)> {
+        let stored = self.stored(file, part)?;
+        let record = Record::parse(&stored)?;
+        Ok((record.text.len(), parse_note(record.note).ok_or_else(damaged)?.0))
+    }
+
+    /// What a fragment says about itself. It is read whole, since footage is deleted by these times.
+    pub(crate) fn info(&self, file: &DiskFile, part: usize) -> Option<FragmentBox> {
+        let (_, info) = parse_note(Record::parse(&self.stored(file, part).ok()?).ok()?.note)?;
+        info.ledger.is_some().then_some(info)
+    }
+
+    /// A part as it is, with what the hub needs to open it.
+    pub(crate) fn locked_part(&self, file: &DiskFile, part: usize) -> io::Result<(Bytes, Locked)> {
+        let stored = Bytes::from(self.stored(file, part)?);
+        let Record { seal, text, .. } = Record::parse(&stored)?;
+        Ok((
+            stored.slice_ref(text),
+            Locked { key: self.head.sealed_key.clone().into(), seal: stored.slice_ref(seal) },
+        ))
+    }
+
+    pub(crate) fn part(&self, file: &DiskFile, key: &FileKey, part: usize) -> io::Result<Vec<u8>> {
+        Record::parse(&self.stored(file, part)?)?.open(key)
+    }
+
+    /// Bytes of the plain file.
+    pub(crate) fn range(&self, file: &DiskFile, key: &FileKey, wanted: Range<u64>) -> io::Result<Vec<u8>> {
+        if wanted.end > self.plain_bytes() {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        let mut bytes = Vec::new();
+        for (part, Place { plain, .. }) in self.parts.iter().enumerate() {
+            if *plain == wanted {
+                return self.part(file, key, part);
+            }
+            let [from, to] = [wanted.start, wanted.end]
+                .map(|at| (at.clamp(plain.start, plain.end) - plain.start) as usize);
+            if from < to {
+                bytes.extend_from_slice(self.part(file, key, part)?.get(from..to).ok_or_else(damaged)?);
+            }
+        }
+        Ok(bytes)
+    }
+}

@@ -1,0 +1,58 @@
+//! The sites that encrypt their footage, as the hub knows them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct EncryptingSites {
+    pub sites: Vec<EncryptingSite>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct EncryptingSite {
+    pub site: String,
+    pub confirmed: Option<RecorderAddress>,
+    /// Where its recorder was seen last, if it gets no keys and no footage there.
+    pub waiting: Option<RecorderAddress>,
+    /// Its partner, if that keeps a plain copy.
+    pub plain_at: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RecorderAddress {
+    /// Stands for this address and this boot of the recorder.
+    pub id: String,
+    /// An IPv4 address, or an IPv6 network.
+    pub address: String,
+    /// With this or `shared`, a confirmation lasts only until the recorder loses its power.
+    pub by_proxy: bool,
+    /// Another site has this address too.
+    pub shared: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConfirmAddresses {
+    /// For each of up to 200 sites, the `id` of the address at which it waits.
+    pub sites: BTreeMap<String, String>,
+}
+
+impl ConfirmAddresses {
+    pub const SITES_MAX: usize = 200;
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewHubKey {
+    /// 64 hex digits, which `holdfast encryption init` derives from the recovery key.
+    pub key: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct HubKeyHolders {
+    pub fingerprint: String,
+    /// The nodes that have the key by now.
+    pub nodes: Vec<String>,
+}
