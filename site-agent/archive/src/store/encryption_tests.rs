@@ -127,3 +127,12 @@ fn an_import_encrypts_plain_files_and_takes_locked_ones_and_the_recovery_key_ope
     let again = decrypt(&old, hub("11"), &plain).unwrap();
     assert_eq!((again.skipped, again.files, again.bad.len()), (8, 1, 1));
 }
+
+#[test]
+fn a_plain_file_that_looks_encrypted_is_read_as_it_is() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = after_power_cut(dir.path());
+    let bytes = fs::read(archive.segment_path(&ledger(1), SegmentNumber(3)).unwrap()).unwrap();
+    let entry = wire::proto::Segment { bytes: bytes.len() as u64, ..segment(&ledger(1), 3).1 };
+    assert!(archive.reader(&ledger(1), &entry).unwrap().whole().unwrap() == bytes);
+}

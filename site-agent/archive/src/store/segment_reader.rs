@@ -68,7 +68,11 @@ impl ArchiveReader {
     }
 
     fn file_reader(&self, file: DiskFile, path: PathBuf, segment: &proto::Segment) -> Result<SegmentReader> {
-        let source = match EncryptedSegment::read(&file).map_err(ArchiveError::io("read segment", &path))? {
+        // By its length, since a site could send the hub a plain file that begins like an encrypted one.
+        let records = file.length().and_then(|length| {
+            if length == segment.bytes { Ok(None) } else { EncryptedSegment::read(&file) }
+        });
+        let source = match records.map_err(ArchiveError::io("read segment", &path))? {
             Some(records) => Source::Encrypted { file, path, records, keys: self.inner.keys.clone() },
             None => Source::File { file, path },
         };
