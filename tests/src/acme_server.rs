@@ -72,6 +72,25 @@ impl AcmeServer {
         )
     }
 
+    /// Starts a second directory, which also says when to renew. Returns it with its `[acme]`.
+    pub fn with_advice(&self, name: &str) -> anyhow::Result<(Process, String)> {
+        fs::write(self.dir.join("revoked"), "")?;
+        let (dir, address, port) =
+            (self.dir.display().to_string(), self.address.to_string(), PORT.to_string());
+        let command =
+            ["env", "-C", &dir, "/usr/bin/python3", "-c", include_str!("acme_advice.py"), &address, &port]
+                .map(str::to_owned);
+        let mut process =
+            Process::start("advice", &command, Some(&self.namespace), &self.dir.join("advice.log"))?;
+        process.await_line("ready", PATIENCE)?;
+        Ok((process, self.section(name).replace(&format!(":{PORT}/"), &format!(":{}/", PORT + 1))))
+    }
+
+    /// That directory wants the latest certificate replaced at once.
+    pub fn advise_replacing(&self) -> anyhow::Result<()> {
+        Ok(fs::write(self.dir.join("revoked"), self.serial_numbers()?.last().context("nothing was issued")?)?)
+    }
+
     /// From now on, every name leads the authority to this machine.
     pub fn resolve_to(&self, machine: &Daemon) -> anyhow::Result<()> {
         let (url, body) =

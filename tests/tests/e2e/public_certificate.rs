@@ -213,3 +213,24 @@ fn a_public_certificate_outlives_restarts_reaches_a_new_node_and_is_replaced_whe
         })
     });
 }
+
+#[test]
+fn a_public_certificate_is_replaced_early_when_its_authority_says_so() {
+    cluster::play(3, 1, |cluster| {
+        let (cluster, nodes) = (&*cluster, [&cluster.hubs[0], &cluster.hubs[1]]);
+        let authority = AcmeServer::start(cluster.dir(), &cluster.sites[0], Duration::from_secs(1800))?;
+        let (root, (_directory, section)) = (authority.root()?, authority.with_advice(NAME)?);
+        authority.resolve_to(nodes[0])?;
+        for node in &cluster.hubs {
+            node.kill()?;
+            node.change(|text| text.to_owned() + &section)?;
+            serve_installations_certificate(cluster, node)?;
+        }
+        nodes.into_iter().try_for_each(Daemon::start)?;
+        let first = await_certificate(cluster, &nodes, &root, &[])?;
+        authority.advise_replacing()?;
+        await_certificate(cluster, &nodes, &root, &first)?;
+        ensure!(authority.issued()? == 2, "each node has ordered");
+        Ok(())
+    });
+}

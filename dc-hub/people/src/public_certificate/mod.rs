@@ -6,11 +6,13 @@
 //! | `schedule` | when a certificate is ordered, and by which node. Pure |
 //! | `kept` | what a node stores: the certificate with its key, and the last order |
 //! | `transport`, `order` | speaking to the authority |
+//! | `advice` | when the authority wants a certificate replaced |
 //! | `listener` | the port on which it is shown, and the answer to the authority's check |
 //! | `sharing` | what nodes ask each other |
 //! | `links` | the address in a case's link, and the warning about it |
 //! | `renewal` | the loop that does what is due |
 
+mod advice;
 mod kept;
 mod links;
 mod listener;
@@ -39,6 +41,7 @@ pub struct PublicCertificate {
     relay: Relay,
     store: Arc<Store>,
     challenge: Mutex<Option<listener::Challenge>>,
+    advice: Mutex<Option<advice::Advice>>,
     /// A node has claimed an attempt.
     claimed: Notify,
     /// Why a certificate that is due isn't ordered.
@@ -57,6 +60,7 @@ impl PublicCertificate {
             relay: relay.clone(),
             store: Arc::new(Store::open(&config.vault.dir, subject.as_deref())),
             challenge: Mutex::default(),
+            advice: Mutex::default(),
             claimed: Notify::new(),
             waits_for: Mutex::default(),
             not_listening: Mutex::default(),

@@ -1,4 +1,4 @@
-//! Orders a certificate when the hub has none, when it is due, and when a revoked node knows its key.
+//! Orders a certificate when the hub has none, when it is due or its authority says so, and when a revoked node knows its key.
 
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
@@ -51,27 +51,27 @@ impl PublicCertificate {
             }
             let is_being_ordered = !is_allowed && last.is_some_and(|last| !last.is_over);
             match self.store.certificate().filter(|_| is_saved && !is_due && !is_being_ordered) {
-                Some(own) => self.rest(&own).await,
+                Some(own) => self.rest(&settings, &own).await,
                 None => worker.rest(INTERVAL).await,
             }
         }
     }
 
     /// Until `own` may be due, or another node begins to order.
-    async fn rest(&self, own: &Certificate) {
-        let left = schedule::renewal_time(own.obtained_us, own.expires_us).since(clock::wall());
+    async fn rest(&self, settings: &AcmeConfig, own: &Certificate) {
+        let next_question = self.follow_advice(settings, own).await;
+        let left = self.renewal_time(own).since(clock::wall());
         tokio::select! {
-            () = tokio::time::sleep(left.min(REST_MAX)) => {}
+            () = tokio::time::sleep(left.min(REST_MAX).min(next_question)) => {}
             () = self.claimed.notified() => {}
             _ = self.log.wait_for(|state| is_exposed(own, state)) => {}
         }
     }
 
     fn is_due(&self) -> bool {
-        self.store.certificate().is_none_or(|own| {
-            is_exposed(&own, &self.log.state())
-                || clock::wall() >= schedule::renewal_time(own.obtained_us, own.expires_us)
-        })
+        self.store
+            .certificate()
+            .is_none_or(|own| is_exposed(&own, &self.log.state()) || clock::wall() >= self.renewal_time(&own))
     }
 
     async fn carry_out(&self, settings: &AcmeConfig, attempt: Attempt) {

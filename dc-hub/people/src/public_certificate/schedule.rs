@@ -79,6 +79,27 @@ pub(super) fn renewal_time(obtained: UnixMicros, expires: UnixMicros) -> UnixMic
     expires - expires.since(obtained) / 3
 }
 
+/// The authority's advice can only bring a renewal forward, and not so far that the hub would order all day.
+pub(super) fn advised_renewal_time(
+    obtained: UnixMicros,
+    expires: UnixMicros,
+    advised: Option<UnixMicros>,
+) -> UnixMicros {
+    let usual = renewal_time(obtained, expires);
+    advised
+        .map_or(usual, |advised| advised.max(obtained + advice_interval(obtained, expires, None)).min(usual))
+}
+
+/// Six hours for a certificate of 90 days. The authority may ask for up to four times that, or a sixth of it.
+pub(super) fn advice_interval(
+    obtained: UnixMicros,
+    expires: UnixMicros,
+    asked: Option<Duration>,
+) -> Duration {
+    let usual = (expires.since(obtained) / 360).clamp(Duration::from_secs(5), Duration::from_secs(6 * 3600));
+    asked.map_or(usual, |asked| asked.clamp(usual / 6, usual * 4))
+}
+
 /// How long `me` leaves an attempt to the others of `nodes`. After each failure another one is first, since only some may
 /// reach the authority.
 pub(super) fn turn(me: NodeId, nodes: &[NodeId], last: Option<&Attempt>) -> Duration {
@@ -98,6 +119,14 @@ mod tests {
 
     fn failed(last: Option<&Attempt>, at: UnixMicros) -> Attempt {
         Attempt::after(last, NODES[0], at).ended(Some("no such name".to_owned()), at)
+    }
+
+    #[test]
+    fn advice_neither_delays_a_renewal_nor_makes_the_hub_order_all_day() {
+        let hour = |hours: i64| UnixMicros(hours * 3_600_000_000);
+        let renewals = [None, Some(-1), Some(100), Some(9999)]
+            .map(|advised| advised_renewal_time(hour(0), hour(2160), advised.map(hour)));
+        assert_eq!(renewals, [1440, 6, 100, 1440].map(hour));
     }
 
     #[test]

@@ -39,6 +39,10 @@ impl Transport {
             .tls_config(tls.build());
         Ok(Self(config.build().into()))
     }
+
+    pub(super) async fn get(&self, url: &str) -> anyhow::Result<(response::Parts, Bytes)> {
+        exchange(self.0.clone(), Request::get(url).body(BodyWrapper::default())?).await
+    }
 }
 
 impl HttpClient for Transport {
