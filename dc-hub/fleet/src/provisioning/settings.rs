@@ -9,8 +9,8 @@ use catalog::keep::SiteKeep;
 use catalog::settings::{ExceptionReason, SettingException, SettingsReport, SiteSettings};
 use catalog::settings_check::EXCEPTIONS_MAX;
 use control_log::ControlLog;
-use decide::control::ControlCommand;
 use decide::control::fleet::FleetCommand;
+use decide::control::{ControlCommand, LogFormat};
 use provision::messages::{NOT_UNDERSTOOD, Request, Response, SettingsOffer};
 use quinn::Connection;
 use service::workers::Workers;
@@ -208,7 +208,9 @@ fn offer(log: &ControlLog, site: &SiteId) -> Option<SettingsOffer> {
     let state = log.state();
     let known = state.fleet().report(site).cloned();
     let set = state.fleet().site_settings(site).map(|(revision, settings)| (revision, settings.clone()));
-    let (revision, mut settings) = set.or_else(|| known.as_ref().map(|_| (0, SiteSettings::default())))?;
+    // A log that was restored, or went back, may be older than the site's first settings.
+    let may_have_some = known.is_some() || state.generation().count > 0 && state.format() >= LogFormat::FLEET;
+    let (revision, mut settings) = set.or_else(|| may_have_some.then(Default::default))?;
     let unpermitted = state.kept_at_site(site).map(|kept| {
         let asked = SiteKeep::of(&settings);
         kept.set_in(&mut settings);
