@@ -1,7 +1,7 @@
 """Pebble's directory with renewal information (RFC 9773), which Debian's Pebble lacks.
 
-Takes Pebble's address and port, and listens on the next port. It runs in Pebble's folder, where the file `revoked` names the
-serial number of a certificate that is to be replaced at once.
+Takes Pebble's address and port, and listens on the next port. It runs in Pebble's folder, where the file `revoked`
+names the serial number of a certificate that is to be replaced at once.
 """
 
 import base64

@@ -15,7 +15,7 @@ interface Description {
   tokenFile: string;
   authority: string;
   firefox?: boolean;
-  /** The path of a case's link, if the scene has made one. */
+  /** The path of a page that the scene has prepared, such as a case's link. */
   link: string;
   /** Of a hub of several. Actions count them in this order. */
   nodes: string[];

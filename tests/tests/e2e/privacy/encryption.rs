@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use archive::layout::list_files;
 use holdfast_tests::account::stop_and_verify_after_power_cut;
+use holdfast_tests::browser;
 use holdfast_tests::disk::Disk;
 use holdfast_tests::rot::{await_repaired, scrub};
 use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, play, site};
@@ -169,6 +170,7 @@ fn a_power_cut_without_the_line_and_a_full_disk_lose_no_frame_and_the_disk_shows
 
 #[test]
 fn a_recorder_elsewhere_delivers_its_backlog_and_gets_nothing_until_it_is_confirmed() {
+    browser::isolate_network();
     let dir = tempfile::tempdir().unwrap();
     let rig = Rig::with_plan(dir.path(), RigPlan::new(3, shops(1), STANDBY)).unwrap();
     steal(&rig).inspect_err(|_| rig.print_logs()).unwrap();
@@ -208,6 +210,9 @@ fn steal(rig: &Rig) -> anyhow::Result<()> {
         Ok(())
     })?;
     ensure!(shop.download(&path(shop, "export.mp4", burglary)).is_err());
+    let link = format!("/timeline?at={}&span=60000000", unsent.0.0);
+    let pages = json!({ "hub": hub.url(), "tokenFile": hub.token_file(), "sites": [{ "url": shop.url() }], "link": link });
+    browser::run_described("locked", rig.dir(), pages, None, |_| Ok(()))?;
 
     let listed = hub.get("/encryption")?["sites"][0].take();
     ensure!(
