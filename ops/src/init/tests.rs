@@ -436,6 +436,7 @@ fn templates_show_the_defaults() {
         "keep_days_max",
         "keep_gb_max",
         "restore_mbit_max",
+        "encrypt",
         "onvif",
         "motion_masks",
         "partner_key",
