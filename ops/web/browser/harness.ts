@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -72,9 +72,10 @@ export async function expectAccessible(page: Page) {
   }
 }
 
-/** With `HOLDFAST_BLESS=1`, writes `docs/screenshots/NAME.png`, reduced to 256 colours. */
+/** With `HOLDFAST_BLESS=1`, writes `docs/screenshots/NAME.png`, reduced to 256 colours, if a page links to it. */
 export async function screenshot(page: Page, name: string) {
   if (!process.env.HOLDFAST_BLESS) return;
+  if (spawnSync('git', ['grep', '--quiet', `screenshots/${name}.png`, '--', ':/*.md']).status !== 0) return;
   await expect(page.locator('.pending, .picture[aria-busy="true"]')).toHaveCount(0);
   const palette = 'split[a][b];[a]palettegen[p];[b][p]paletteuse=dither=none';
   const args = ['-v', 'error', '-y', '-i', '-', '-vf', palette, `../../docs/screenshots/${name}.png`];
@@ -89,7 +90,6 @@ export async function review(page: Page, name?: string) {
   const size = page.viewportSize()!;
   await page.setViewportSize({ width: 390, height: 844 });
   expect(await page.evaluate(() => document.documentElement.scrollWidth), `width of ${page.url()}`).toBe(390);
-  if (name && ['sites', 'site', 'problems', 'hub'].includes(name)) await screenshot(page, `${name}-phone`);
   await page.setViewportSize(size);
 }
 
