@@ -6,7 +6,7 @@
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
 #   ops/setup.sh --text    what `ops/test.sh --text` needs: a linker and Python
 #   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, an ACME server, S3 servers, MediaMTX, the test runner
-#   ops/setup.sh --long    the same, and Firefox, buildah and docker-compose for the long tests
+#   ops/setup.sh --long    the same, and Firefox, buildah, Docker and docker-compose for the long tests
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint, actionlint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
 #   ops/setup.sh --images  what ops/images.sh needs: buildah, mmdebstrap
@@ -38,6 +38,8 @@ long=false
 if [ "${1:-}" = --long ]; then
     long=true
     packages+=(firefox-esr webkit2gtk-driver xvfb xauth buildah mmdebstrap)
+    command -v dockerd >/dev/null || packages+=(docker.io)
+    packages+=(tini)
     set -- --tests
 fi
 case ${1:-} in
@@ -112,6 +114,13 @@ install_packages() {
     if [[ " ${missing[*]} " == *" haproxy "* ]]; then
         as_root install -d /etc/systemd/system
         mask haproxy.service
+    fi
+    # The tests start engines of their own.
+    if [[ " ${missing[*]} " == *" docker.io "* ]]; then
+        as_root install -d /etc/systemd/system
+        mask docker.service
+        mask docker.socket
+        mask containerd.service
     fi
     # Only its promtool is wanted.
     if [[ " ${missing[*]} " == *" prometheus "* ]]; then

@@ -9,6 +9,8 @@ x-daemon: &daemon
   # The images come from `docker load`.
   pull_policy: never
   restart: always
+  # Without a stop signal, Docker takes any `kill --signal` for a stop, and restarts the container no more.
+  stop_signal: SIGTERM
   stop_grace_period: 30s
   read_only: true
   tmpfs: [/tmp]
@@ -21,8 +23,8 @@ services:
     <<: *daemon
     profiles: [hub]
     image: localhost/holdfast-hub:${HOLDFAST_VERSION:-0.4.0}
-    # Add 443:443 for a public certificate.
-    ports: ["7443:7443/udp", "7443:7443/tcp", "8443:8443/tcp"]
+    # Behind published ports, all clients with IPv6 would have one address, and lock each other out.
+    network_mode: host
     volumes: ["hub-config:/etc/holdfast", "hub-data:/var/lib/holdfast"]
 
   site:
