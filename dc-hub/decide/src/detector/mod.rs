@@ -57,6 +57,8 @@ pub struct FailureDetector {
     path: Option<ReceivedProbeResults>,
     /// The last report of the host before, which knows more about the beginning of a silence than one that has just begun to ask.
     former_path: Option<ReceivedProbeResults>,
+    /// The beginning of a silence, and for how long the path has been up during it, in all.
+    up_in_silence: (BootInstant, Duration),
     busy: Busy,
     /// When the present run was last heard again after a silence.
     returned_at: Option<BootInstant>,
@@ -111,6 +113,7 @@ impl FailureDetector {
             pending: None,
             path: None,
             former_path: None,
+            up_in_silence: (now, Duration::ZERO),
             busy: Busy::default(),
             returned_at: None,
             is_closed: false,
@@ -162,6 +165,10 @@ impl FailureDetector {
             }
             self.pending = None;
         }
+        let counted =
+            self.path.as_ref().map_or(now, ReceivedProbeResults::observed_until).max(self.silent_since());
+        let more = view.observed_until().since(counted).min(answers.path_up_for.unwrap_or_default());
+        self.up_in_silence = (self.silent_since(), self.path_up_in_silence() + more);
         if answers.any_camera_answers() {
             self.camera_answered_at = Some(now);
         }
@@ -185,7 +192,18 @@ impl FailureDetector {
 
     /// Whether a running recorder would have reconnected over a path that has been up for this long.
     pub fn had_time_to_reconnect(&self, now: BootInstant, up_for: Duration, timers: &DetectorTimers) -> bool {
-        up_for >= timers.reopen_wait && now >= self.excuses().reconnected_by(now - up_for, timers)
+        up_for >= timers.reopen_wait && now >= self.reconnected_by(now, up_for, timers)
+    }
+
+    /// A busy host misses its cameras' answers now and then. The wait for a busy voter goes on after such an interruption, since it
+    /// would never end if it began anew.
+    fn reconnected_by(&self, now: BootInstant, up_for: Duration, timers: &DetectorTimers) -> BootInstant {
+        self.excuses().reconnected_by(now - up_for.max(self.path_up_in_silence()), timers)
+    }
+
+    fn path_up_in_silence(&self) -> Duration {
+        let (began, up_for) = self.up_in_silence;
+        if began == self.silent_since() { up_for } else { Duration::ZERO }
     }
 
     /// Whether it fell silent just after coming back in a crowd. Its first heartbeats don't show that all its connections are up.

@@ -88,7 +88,7 @@ pub(super) fn observe(
             busy.reconnected_by(since, timers)
         }
         SilenceEvidence::PathUnbroken { .. } => busy.heard_by(since, timers),
-        SilenceEvidence::PathReopened { open_for } => busy.reconnected_by(now - open_for, timers),
+        SilenceEvidence::PathReopened { open_for } => detector.reconnected_by(now, open_for, timers),
         SilenceEvidence::SilenceOnly => busy.reconnected_by(since, timers),
     };
     ObservedSilence { required: quiet.required.max(excused_until.since(since)), ..quiet }

@@ -372,3 +372,25 @@ fn a_recorder_is_not_silent_while_proofs_arrive() {
     assert_eq!(silence_behind_gateway("lte", |_| true, |_| true), None);
     assert_eq!(silence_behind_gateway("lte", |_| true, |time| time <= 30_000), Some(32_000));
 }
+
+/// The seconds until a voter that is always late counts a silence, if the path is up in those seconds for which `is_up` holds.
+fn wait_of_late_voter(scene: &mut DetectorFixture, is_up: impl Fn(u32) -> bool) -> Option<u32> {
+    scene.beats = false;
+    (0..1000).find(|second| {
+        scene.path = is_up(*second).then(|| scene.path.unwrap_or(scene.now));
+        scene.advance(secs(1));
+        scene.detector.set_busy(Busy { late_at: Some(scene.now), crowd_at: None });
+        scene.report().path_up_for.is_some_and(|up_for| {
+            scene.quiet().is_some() && scene.detector.had_time_to_reconnect(scene.now, up_for, &scene.timers)
+        })
+    })
+}
+
+#[test]
+fn a_late_voter_adds_up_the_time_in_which_the_path_was_up_during_one_silence() {
+    let mut scene = DetectorFixture::running();
+    assert_eq!(wait_of_late_voter(&mut scene, |second| second % 25 >= 5), Some(74));
+    scene.beats = true;
+    scene.advance(secs(60));
+    assert_eq!(wait_of_late_voter(&mut scene, |second| second >= 500), Some(559));
+}

@@ -16,6 +16,8 @@ const SUSPICIOUS_SILENCE: Duration = Duration::from_millis(750);
 const BEGIN_WITHIN: Duration = Duration::from_secs(4);
 /// Long enough for a decision during which the leader dies, and for one that needs the long silence.
 const LENGTH_MAX: Duration = Duration::from_secs(20);
+/// A late node waits for up to 5 minutes before it votes.
+const LATE_LENGTH_MAX: Duration = Duration::from_secs(300).saturating_add(LENGTH_MAX);
 const HOUR: Duration = Duration::from_secs(3600);
 const FALSE_STARTS_PER_HOUR_MAX: usize = 12;
 /// With one more of [`LENGTH_MAX`], that is less than 1 % of an hour.
@@ -40,6 +42,7 @@ enum Phase {
     },
     Running {
         since: BootInstant,
+        until: BootInstant,
         /// Those that aren't recorded yet.
         cameras: BTreeMap<CameraId, StreamRole>,
         /// Another host has asked for it, and has counted it.
@@ -62,6 +65,12 @@ impl HeadStart {
         was_running
     }
 
+    pub(super) fn handle_lateness(&mut self, late_at: BootInstant) {
+        if let Phase::Running { since, until, .. } = &mut self.phase {
+            *until = (late_at + LENGTH_MAX).clamp(*until, *since + LATE_LENGTH_MAX);
+        }
+    }
+
     pub(super) fn handle_connection_closed(&mut self) {
         if let Phase::Listening { is_closed, .. } = &mut self.phase {
             *is_closed = true;
@@ -81,7 +90,7 @@ impl HeadStart {
             Phase::Spent => None,
             Phase::Listening { heard, is_closed: true } => Some(heard),
             Phase::Listening { heard, is_closed: false } => Some(heard + SUSPICIOUS_SILENCE),
-            Phase::Running { since, .. } => Some(since + LENGTH_MAX),
+            Phase::Running { until, .. } => Some(until),
         }
     }
 
@@ -89,7 +98,7 @@ impl HeadStart {
         match self.phase {
             Phase::Spent => false,
             Phase::Listening { heard, .. } => now.since(heard) > BEGIN_WITHIN,
-            Phase::Running { since, .. } => now.since(since) >= LENGTH_MAX,
+            Phase::Running { until, .. } => now >= until,
         }
     }
 
@@ -116,7 +125,7 @@ impl HeadStart {
         cameras: BTreeMap<CameraId, StreamRole>,
         is_spare: bool,
     ) {
-        self.phase = Phase::Running { since: now, cameras, is_spare };
+        self.phase = Phase::Running { since: now, until: now + LENGTH_MAX, cameras, is_spare };
     }
 
     pub(super) fn is_spare(&self) -> bool {

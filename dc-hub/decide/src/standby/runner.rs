@@ -200,6 +200,11 @@ impl StandbyRunner {
         if self.is_ahead_in_vain() { Some(BootInstant(0)) } else { self.head_start.due() }
     }
 
+    /// This host was behind with its work. That delays the verdict, so a head start lasts longer.
+    pub fn handle_lateness(&mut self, late_at: BootInstant) {
+        self.head_start.handle_lateness(late_at);
+    }
+
     /// Begins or drops the head start. Streams that `is_left_out` are opened only with authority.
     pub fn review_head_start(
         &mut self,

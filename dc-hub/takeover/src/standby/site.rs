@@ -248,6 +248,9 @@ impl Task {
         {
             return;
         }
+        if let Some(late_at) = self.shared.options.load.late_at() {
+            self.runner.handle_lateness(late_at);
+        }
         let Some(probes) = self.routes.report() else { return };
         let is_left_out = |camera: &CameraId, stream| {
             self.routes.trial_outcome(camera, stream) == Some(StreamTestOutcome::NoSession)

@@ -42,6 +42,9 @@ impl World {
         }
         let (runner, prober) = (&mut state.runners[site.index()], &state.probers[site.index()]);
         if runner.head_start_due().is_some_and(|due| due <= now) {
+            if !self.stage.node(node).lag.is_zero() {
+                runner.handle_lateness(now);
+            }
             let act = runner.review_head_start(now, &prober.report(now), |_, _| false);
             self.stage.reach.note_if(matches!(act, Some(StandbyAction::BeginHeadStart(_))), State::HeadStart);
         }

@@ -127,6 +127,22 @@ fn it_outlasts_a_verdict_after_the_long_silence() {
 }
 
 #[test]
+fn it_outlasts_the_wait_of_a_late_node() {
+    let timers = crate::detector::DetectorTimers::default();
+    for (late_for, expected) in [(0, 20), (50, 70), (1000, 320)] {
+        let mut hub = Hub::heard(Log::fleet(1));
+        assert_eq!(hub.review(secs(1)), both());
+        let (began, calm) = (hub.now, hub.now + secs(late_for));
+        while hub.review(secs(1)).is_none() {
+            hub.runner.handle_lateness(hub.now.min(calm));
+        }
+        let busy = crate::detector::Busy { late_at: Some(calm), crowd_at: Some(calm) };
+        assert!(hub.now > busy.reconnected_by(began, &timers) + timers.vote_time);
+        assert_eq!(hub.now.since(began), secs(expected));
+    }
+}
+
+#[test]
 fn a_second_host_keeps_what_the_line_can_carry_twice_until_a_host_has_authority() {
     let spare_streams = |megabit: u64| {
         let mut log = Log::fleet(1);
