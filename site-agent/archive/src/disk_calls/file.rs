@@ -2,9 +2,11 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
+
+use rustix::buffer::spare_capacity;
+use rustix::io::{pread, retry_on_intr};
 
 use super::threads::{DiskCalls, Wait};
 use super::{guard_of, silence};
@@ -72,8 +74,16 @@ impl DiskFile {
 
     pub fn read_at(&self, offset: u64, length: u64) -> io::Result<Vec<u8>> {
         self.call(move |file| {
-            let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];
-            file.read_exact_at(&mut bytes, offset)?;
+            // Without zeroing the buffer first, which would cost as much as the reading.
+            let length = usize::try_from(length).unwrap_or(usize::MAX);
+            let mut bytes = Vec::with_capacity(length);
+            while bytes.len() < length {
+                let at = offset + bytes.len() as u64;
+                if retry_on_intr(|| pread(file, spare_capacity(&mut bytes), at))? == 0 {
+                    return Err(io::ErrorKind::UnexpectedEof.into());
+                }
+            }
+            bytes.truncate(length);
             Ok(bytes)
         })
     }
