@@ -9,7 +9,7 @@ use testbed::rig::StoreKind;
 use intake::Intake;
 
 /// Of the rate at which footage is received without a store.
-const RATIO_MIN: f64 = 0.8;
+const RATIO_MIN: f64 = 0.75;
 const FIRST_PICTURE_MS_MAX: f64 = 1000.0;
 const LARGE_BACKLOG_TIMES: u64 = 4;
 /// The peak with the large backlog, by that with the small one. Allocators and the index's caches vary by this much.

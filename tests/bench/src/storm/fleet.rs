@@ -172,7 +172,9 @@ impl<'a> Fleet<'a> {
     }
 
     pub(super) fn time_command(&self) -> anyhow::Result<Latency> {
-        Latency::of_command(self.node()?, self.sites[0].0.site.id.as_str())
+        eventually("a busy hub keeps its leader", PATIENCE, || {
+            Latency::of_command(self.node()?, self.sites[0].0.site.id.as_str())
+        })
     }
 
     /// Gives every second of the next `count` sites a high priority.
