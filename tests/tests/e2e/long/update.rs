@@ -250,9 +250,7 @@ impl Installation {
         if self.release == Release::Second && !self.rig.hubs.iter().all(|node| node.is_current()) {
             return Ok(());
         }
-        // Machines are compared by the number of their version.
-        let has_same_number = self.release == Release::Fourth && env!("CARGO_PKG_VERSION") == "0.4.0";
-        let is_outdated = |machine: &Daemon| !machine.is_current() && !has_same_number;
+        let is_outdated = |machine: &Daemon| !machine.is_current();
         let mut status = Value::Null;
         let is_right = || {
             status = node.get("/status")?;
