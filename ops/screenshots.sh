@@ -4,4 +4,4 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 ops/setup.sh --tests
 . ops/env.sh
-HOLDFAST_BLESS=1 exec cargo nextest run --locked --workspace e2e::browser
+HOLDFAST_BLESS=1 exec cargo nextest run --locked --workspace --run-ignored all e2e::browser -- --skip _in_webkit --skip _in_firefox
