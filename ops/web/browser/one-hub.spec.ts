@@ -344,7 +344,9 @@ test.describe('while a node is dead', () => {
     const atUs = events[0].start_us - 8 * SECOND;
     await rig.api('POST', '/sites/shop-1/cameras/till-1/events', { kind: 'door', start: new Date(atUs / 1000) });
     await page.goto(`/timeline?site=shop-1&at=${atUs + 4 * SECOND}&span=${60 * SECOND}`);
-    await expect(page.locator('.tracks [data-marks]')).toHaveCount(2);
+    for (const layer of ['amounts', 'motion', 'alarms']) {
+      await expect(page.locator(`.tracks [data-marks=${layer}]`)).toHaveCount(1);
+    }
     const bar = (await page.locator('.tracks .bar').boundingBox())!;
     for (const mark of await page.locator('.tracks [data-marks]').all()) {
       const { y, height } = (await mark.boundingBox())!;

@@ -123,7 +123,7 @@ fn agents_alone<const N: usize>(args: &Args, encrypts: [bool; N]) -> anyhow::Res
 
 fn rig_of(dir: &Path, sites: usize, args: &Args) -> anyhow::Result<Rig> {
     let camera = CameraPlan::new(CAMERA, format!("codec=h264,size=960x540,kbit={}", args.kbit));
-    let site = |number| Ok(SiteSpec::new(SiteId::new(&format!("shop-{number}"))?, vec![camera.clone()]));
+    let site = |number| Ok(SiteSpec::new(SiteId::new(format!("shop-{number}"))?, vec![camera.clone()]));
     Rig::new(dir, &(1..=sites).map(site).collect::<anyhow::Result<Vec<_>>>()?, &Settings::default())
 }
 

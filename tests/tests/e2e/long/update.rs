@@ -45,8 +45,8 @@ fn nodes_and_sites_of_4acab18f_are_updated_one_at_a_time_under_load_without_losi
 
 #[test]
 #[ignore = "long"]
-fn nodes_and_sites_of_d11159c3_are_updated_one_at_a_time_without_losing_a_frame() {
-    update_from(Release::Fourth, 0).unwrap();
+fn nodes_and_sites_of_d11159c3_are_updated_one_at_a_time_under_load_without_losing_a_frame() {
+    update_from(Release::Fourth, 3).unwrap();
 }
 
 /// Each site has `more_cameras` of 2 Mbit/s.
