@@ -20,7 +20,7 @@ const LENGTH_MAX: Duration = Duration::from_secs(20);
 const LATE_LENGTH_MAX: Duration = Duration::from_secs(300).saturating_add(LENGTH_MAX);
 const HOUR: Duration = Duration::from_secs(3600);
 const FALSE_STARTS_PER_HOUR_MAX: usize = 12;
-/// With one more of [`LENGTH_MAX`], that is less than 1 % of an hour.
+/// With one more of [`LENGTH_MAX`], that is less than 1 % of an hour. At a late node it can be 9 %.
 const FALSE_TIME_PER_HOUR_MAX: Duration = Duration::from_secs(15);
 
 /// Why a recorder may be lost.
