@@ -73,7 +73,8 @@ class Session {
 
   /** Somebody who looks after one shop, and not after its technology. */
   get isShopkeeper(): boolean {
-    return this.isHub && fleet.sites?.length === 1 && !this.may('view') && !this.maySomewhere('administer');
+    const hasOneShop = fleet.sites?.length === 1 && !fleet.unjoined.size;
+    return this.isHub && hasOneShop && !this.may('view') && !this.maySomewhere('administer');
   }
 
   /** Whether recordings may be kept from the user, however recent they are. */
