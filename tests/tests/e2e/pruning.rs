@@ -26,6 +26,8 @@ const CAMERA: &str = "/sites/shop-1/cameras/till-1";
 struct Footage {
     ledger: LedgerId,
     segments: Vec<(u64, Range<UnixMicros>)>,
+    /// Whether the ledgers with tombstones sort before this one, which decides the order in which they are sent. `None`: either.
+    tombstones_first: Option<bool>,
 }
 
 impl Footage {
@@ -47,13 +49,16 @@ impl Footage {
         };
         let segments: Vec<_> = entries.iter().filter_map(times).take(4).collect();
         ensure!(segments.len() == 4, "{segments:?}");
-        Ok(Self { ledger, segments })
+        Ok(Self { ledger, segments, tombstones_first: None })
     }
 
     /// Deletes the first segments in a stopped daemon's archive, as its retention would.
     fn expire(&self, archive: &Archive, count: usize, is_vault: bool) -> anyhow::Result<()> {
         let site = archive.ledger(&self.ledger).context("it has the ledger")?.site()?;
-        let (own, at) = (LedgerId { origin: archive::random_origin_id(), ..self.ledger.clone() }, wall());
+        let origin = std::iter::repeat_with(archive::random_origin_id)
+            .find(|origin| self.tombstones_first.is_none_or(|first| first == (*origin < self.ledger.origin)))
+            .context("an origin")?;
+        let (own, at) = (LedgerId { origin, ..self.ledger.clone() }, wall());
         archive.submit_blocking(match is_vault {
             true => ArchiveChange::OpenSalvage { ledger: own.clone(), site, opened: at },
             false => ArchiveChange::Open { ledger: own.clone(), site, opened: at },
@@ -184,10 +189,14 @@ fn a_wiped_hub_reconciles_with_a_pruned_site() {
 #[test]
 #[ignore = "long: three starts of the agent; ops/test.sh --long"]
 fn a_replaced_machine_restores_from_a_pruned_hub() {
+    [true, false].into_iter().for_each(restore_from_a_pruned_hub);
+}
+
+fn restore_from_a_pruned_hub(tombstones_first: bool) {
     with_nodes(1, |rig| {
         let (agent, hub) = (&rig.sites[0].agent, &rig.hubs[0]);
         rig.start()?;
-        let footage = Footage::record(agent, hub)?;
+        let footage = Footage { tombstones_first: Some(tombstones_first), ..Footage::record(agent, hub)? };
         footage.prune(agent, 3, false)?;
         footage.prune(hub, 2, true)?;
         hub.start()?;
@@ -197,7 +206,9 @@ fn a_replaced_machine_restores_from_a_pruned_hub() {
         agent.stop()?;
         replace_machine(agent)?;
         eventually("the restore is allowed", PATIENCE, || hub.holdfast("restore allow shop-1 --for 1h"))?;
-        footage.await_served(agent, 2)?;
+        // What had expired on the old machine stays at the hub alone.
+        footage.await_served(agent, 3)?;
+        footage.await_served(hub, 2)?;
         await_in_sync(agent, hub)?;
         agent.stop()?;
         footage.ensure_pruned(&open(&agent.store)?, 2)?;

@@ -5,10 +5,7 @@
 //! a hub has no other copy. Segments on a missing disk are only recorded as lost after a person has written
 //! the disk off.
 
-use std::time::Duration;
-
-use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, Seq, UnixMicros, proto};
+use wire::{LedgerId, Seq};
 
 use crate::retention::{TombstoneDestination, record_as_lost};
 use crate::store::{Archive, Result, SegmentEntry};
@@ -54,23 +51,5 @@ pub(super) fn record_unrepairable(
 /// Will the site not send it again?
 fn is_lost(archive: &Archive, placed: &SegmentEntry) -> Result<bool> {
     let Some(record) = archive.ledger(&placed.ledger) else { return Ok(false) };
-    if record.is_written_here() {
-        return Ok(true);
-    }
-    let (start, end) = (UnixMicros(placed.segment.start_us), UnixMicros(placed.segment.end_us));
-    let site = record.site()?;
-    let (stream, end) = (&placed.ledger.stream, end.max(start + Duration::from_micros(1)));
-    let names_it = |gone: &proto::Tombstone| {
-        let of = LedgerId::from_proto(gone.ledger.as_ref());
-        of.is_ok_and(|of| of == placed.ledger) && RangeSet::from_proto(&gone.seqs).contains(placed.seq.0)
-    };
-    let entries = archive.query(&site, stream, start, end)?;
-    if entries
-        .iter()
-        .any(|located| matches!(located.entry.kind(), Some(Kind::Tombstone(gone)) if names_it(gone)))
-    {
-        return Ok(true);
-    }
-    // The site's tombstone may have been pruned while a hold keeps the footage here.
-    Ok(archive.pruned_deletions(&site, stream, start..end)?.iter().any(|(_, gone)| names_it(gone)))
+    Ok(record.is_written_here() || !archive.deletion_causes(&record.site()?, placed)?.is_empty())
 }

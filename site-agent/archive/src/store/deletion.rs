@@ -13,7 +13,7 @@ use service::failpoint;
 use wire::entry::Entry;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use super::change::ArchiveChange;
 use super::change_group::ChangeGroup;
@@ -22,7 +22,7 @@ use super::disk_number::DiskNumber;
 use super::index::FileDisposal;
 use super::records::LedgerSender;
 use super::transient::retry_transient;
-use super::{Archive, ArchiveError, ArchiveEvent, ArchiveReader, Result, layout};
+use super::{Archive, ArchiveError, ArchiveEvent, ArchiveReader, Result, SegmentEntry, layout};
 use crate::disk_calls;
 
 /// The longest time that one entry about deletions covers. Queries rely on this ([`super::query`]).
@@ -42,6 +42,25 @@ pub struct StoredSegment {
 }
 
 impl ArchiveReader {
+    /// The causes in all tombstones that name a segment, whoever wrote them. Pruned ones count: a hold may keep footage here for
+    /// longer than the tombstone of another copy.
+    pub fn deletion_causes(&self, site: &SiteId, placed: &SegmentEntry) -> Result<Vec<GapCause>> {
+        let (stream, start) = (&placed.ledger.stream, UnixMicros(placed.segment.start_us));
+        let end = UnixMicros(placed.segment.end_us).max(start + Duration::from_micros(1));
+        let entries = self.query(site, stream, start, end)?;
+        let pruned = self.pruned_deletions(site, stream, start..end)?;
+        let unpruned = entries.iter().filter_map(|one| match one.entry.kind()? {
+            Kind::Tombstone(gone) => Some(gone),
+            _ => None,
+        });
+        let names_it = |gone: &&proto::Tombstone| {
+            let of = LedgerId::from_proto(gone.ledger.as_ref());
+            of.is_ok_and(|of| of == placed.ledger) && RangeSet::from_proto(&gone.seqs).contains(placed.seq.0)
+        };
+        let tombstones = unpruned.chain(pruned.iter().map(|(_, gone)| gone));
+        Ok(tombstones.filter(names_it).map(proto::Tombstone::cause).collect())
+    }
+
     /// The first segments among `seqs`, at most `most`. All of `seqs` must be held.
     pub fn stored_segments(
         &self,

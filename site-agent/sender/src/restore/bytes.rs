@@ -30,6 +30,8 @@ pub(super) async fn fetch_all(restorer: &Restorer, news: &Notify, received_all: 
         // The next round starts soon, even after an error, which is shown in the status.
         let done = match restorer.archive().is_index_lost() {
             true => rebuild_index(restorer, &mut limiter, received_all.load(Ordering::Relaxed)).await,
+            // An entry that is still to come may say that a segment has expired.
+            false if !received_all.load(Ordering::Relaxed) => count_missing(restorer).await,
             false => restore_missing(restorer, &mut limiter).await.map(drop),
         };
         if let Err(error) = done {
@@ -104,6 +106,10 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
             let mut later = None;
             for placed in batch {
                 if adopt_existing_file(restorer, &placed).await? {
+                    continue;
+                }
+                if has_expired(restorer, &placed).await? {
+                    unwanted.insert_one(placed.seq.0);
                     continue;
                 }
                 match decide_restore(restorer, &placed).await? {
@@ -217,6 +223,14 @@ async fn adopt_existing_file(restorer: &Restorer, placed: &SegmentEntry) -> anyh
     let change = ArchiveChange::Bytes { ledger: placed.ledger.clone(), seq: placed.seq, file };
     restorer.archive().submit(change).await.context("add the file to the index")?;
     Ok(true)
+}
+
+/// Ledgers are restored in any order, and a tombstone that arrives before its segment leaves that one missing.
+async fn has_expired(restorer: &Restorer, placed: &SegmentEntry) -> anyhow::Result<bool> {
+    let (archive, site, placed) =
+        (restorer.archive().clone(), restorer.shared.source.site.clone(), placed.clone());
+    let causes = spawn_blocking(move || archive.deletion_causes(&site, &placed));
+    Ok(causes.await.context("look for a tombstone")??.contains(&GapCause::Expired))
 }
 
 pub(crate) async fn decide_restore(
