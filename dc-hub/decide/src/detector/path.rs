@@ -31,6 +31,15 @@ impl ReceivedProbeResults {
         self.received - self.answers.age
     }
 
+    /// This report, as if its host had also seen what the former host saw. `None` if they reach the cameras in different ways.
+    pub(crate) fn continuing(&self, former: &Self) -> Option<Self> {
+        let path_up_for = Some(self.observed_until().since(former.up_since()?));
+        (self.answers.through_gateway == former.answers.through_gateway).then(|| Self {
+            received: self.received,
+            answers: CameraProbeResults { path_up_for, ..self.answers.clone() },
+        })
+    }
+
     /// Whether the path was up from `from` to `to`.
     pub(crate) fn was_up(&self, from: BootInstant, to: BootInstant) -> bool {
         self.up_since().is_some_and(|begun| begun <= from) && self.observed_until() >= to

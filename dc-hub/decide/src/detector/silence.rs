@@ -106,8 +106,8 @@ fn observe_in_calm(detector: &FailureDetector, now: BootInstant, timers: &Detect
     };
     let Some(begun) = view.up_since() else { return alone };
     let since = detector.silent_since();
-    let until = since + timers.required_path_uptime(short);
-    let shows_unbroken = |view: &ReceivedProbeResults| {
+    let shows_unbroken = |view: &ReceivedProbeResults, counted_from: BootInstant| {
+        let until = counted_from + timers.required_path_uptime(short);
         let (path, through_gateway) = (&view.answers.path, view.answers.through_gateway);
         // Answers through a gateway say nothing about a line on which this voter doesn't hear the gateway itself.
         let was_up_from = |from| {
@@ -124,9 +124,15 @@ fn observe_in_calm(detector: &FailureDetector, now: BootInstant, timers: &Detect
         former.answers.path == view.answers.path
             && begun <= former.observed_until() + timers.short_silence_min
     };
-    if shows_unbroken(view) || detector.former_path.as_ref().filter(was_followed).is_some_and(shows_unbroken)
-    {
+    let former = detector.former_path.as_ref().filter(was_followed);
+    if shows_unbroken(view, since) || former.is_some_and(|former| shows_unbroken(former, since)) {
         return quiet(short, SilenceEvidence::PathUnbroken { gap_p999 });
+    }
+    // The hosts changed just as the silence began. A cut between their reports was too short to end a connection, but may have cost
+    // heartbeats, so the timeout counts from the new host's first answer.
+    let joined = former.and_then(|former| view.continuing(former));
+    if joined.is_some_and(|joined| shows_unbroken(&joined, begun.max(since))) {
+        return quiet(begun.since(since) + short, SilenceEvidence::PathUnbroken { gap_p999 });
     }
     if begun > since {
         // The silence before the path reopened, plus the time to reconnect.

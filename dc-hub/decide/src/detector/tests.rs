@@ -7,7 +7,7 @@ use super::*;
 use crate::evidence::CameraProbeResults;
 use crate::fixtures::{answers, beat, camera, hub, ms, no_answers, secs, site, wan};
 use crate::heartbeat::CameraState;
-use crate::ids::PathId;
+use crate::ids::{HostId, PathId};
 
 /// A detector in virtual time. By default, heartbeats and reports arrive every 500 ms.
 struct DetectorFixture {
@@ -20,6 +20,7 @@ struct DetectorFixture {
     /// The path holds since, if it does.
     path: Option<BootInstant>,
     via: PathId,
+    host: HostId,
 }
 
 impl DetectorFixture {
@@ -35,6 +36,7 @@ impl DetectorFixture {
             beats: true,
             path: Some(BootInstant(0)),
             via: wan(),
+            host: hub(1),
         };
         scene.advance(secs(600));
         scene
@@ -43,7 +45,7 @@ impl DetectorFixture {
     fn report(&self) -> CameraProbeResults {
         let path_up_for = self.path.map(|since| self.now.since(since));
         let base = if path_up_for.is_some() { answers(1, hub(1)) } else { no_answers(1, hub(1)) };
-        CameraProbeResults { path_up_for, path: self.via.clone(), ..base }
+        CameraProbeResults { path_up_for, path: self.via.clone(), host: self.host.clone(), ..base }
     }
 
     fn beat(&mut self) {
@@ -393,4 +395,27 @@ fn a_late_voter_adds_up_the_time_in_which_the_path_was_up_during_one_silence() {
     scene.beats = true;
     scene.advance(secs(60));
     assert_eq!(wait_of_late_voter(&mut scene, |second| second >= 500), Some(559));
+}
+
+#[test]
+fn a_recorder_that_dies_as_its_standby_moves_is_noticed_soon_unless_nobody_watched_the_line() {
+    for (unwatched, is_soon) in [(ms(500), true), (secs(2), true), (ms(2_500), false)] {
+        let mut scene = DetectorFixture::running();
+        scene.now = scene.now + unwatched;
+        (scene.host, scene.path) = (hub(2), Some(scene.now));
+        let expected =
+            if is_soon { unwatched + scene.timers.short_silence_min } else { scene.timers.long_silence };
+        assert_eq!(unwatched + scene.silence_until_quiet(), expected);
+    }
+}
+
+#[test]
+fn a_standby_that_moves_vouches_neither_for_a_broken_line_nor_for_another_one() {
+    for (is_broken, via) in [(true, wan()), (false, PathId::new("lte").unwrap())] {
+        let mut scene = DetectorFixture::running();
+        (scene.beats, scene.path) = (false, scene.path.filter(|_| !is_broken));
+        scene.advance(ms(500));
+        (scene.host, scene.path, scene.via) = (hub(2), Some(scene.now), via);
+        assert_eq!(ms(500) + scene.silence_until_quiet(), scene.timers.long_silence);
+    }
 }
