@@ -164,16 +164,21 @@ fn a_segment_that_was_salvaged_while_the_only_disk_hung_arrives_signed_once_it_a
         let roles = await_export(cluster, hub, period)?;
         ensure!(roles.last() == Some(&FootageRole::Salvage), "{roles:?}");
         share.answer()?;
+        // The site's segment ends when its last synced frame arrived, which is a frame and some jitter before that frame ends. The
+        // margin is less than a fragment, so a missing one shows.
+        let own = Period { from, to: period.to - Duration::from_millis(300) };
+        // The site's timeline can't tell when: it may get the salvage back before it enters its own segment.
+        eventually("the hub exports the site's own segment", PATIENCE, || {
+            let roles = await_export(cluster, hub, own)?;
+            ensure!(roles == [FootageRole::Recorder], "{roles:?}");
+            Ok(())
+        })?;
         let path = format!("/sites/shop-1/cameras/{CAMERA}/coverage?from={}&to={}", from.0, period.to.0);
-        eventually("the hub has acknowledged the site's own segment", PATIENCE, || {
+        eventually("the hub has acknowledged it", PATIENCE, || {
             let coverage = site.get(&path)?;
             ensure!(spans(&coverage)?.iter().all(|span| span["acked"] == true), "{coverage}");
             Ok(())
-        })?;
-        // The site's segment ends with its last synced frame, and the salvage goes on from there.
-        let roles = await_export(cluster, hub, Period { from, to: period.to - Duration::from_millis(100) })?;
-        ensure!(roles == [FootageRole::Recorder], "{roles:?}");
-        Ok(())
+        })
     });
 }
 

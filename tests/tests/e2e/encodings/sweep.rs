@@ -121,6 +121,14 @@ fn all_play(encodings: &[Encoding]) {
         copies.into_iter().try_for_each(|copy| copy.join().expect("it doesn't panic").map(drop))?;
         let range = from..wall() + Duration::from_secs(1);
         scene.await_acked(0, (range.start, range.end))?;
+        // Before the judging, which may outlast the clips.
+        let status = eventually("each recording was tried", PATIENCE, || {
+            let status = site.get("/status")?;
+            let mut streams = status["streams"].as_object().context("streams")?.values();
+            ensure!(streams.all(|stream| stream["decoded_us"].is_i64()), "{status:#}");
+            Ok(status)
+        })?;
+        ensure!(status["problems"] == serde_json::json!([]), "{:#}", status["problems"]);
 
         let judged = ids.iter().zip(encodings).zip(&clips).filter_map(|((id, encoding), clip)| {
             judge(scene, (id, encoding), clip, &range)
@@ -129,13 +137,6 @@ fn all_play(encodings: &[Encoding]) {
         });
         let failures: Vec<_> = judged.collect();
         ensure!(failures.is_empty(), "{}", failures.join("\n"));
-        let status = eventually("each recording was tried", PATIENCE, || {
-            let status = site.get("/status")?;
-            let mut streams = status["streams"].as_object().context("streams")?.values();
-            ensure!(streams.all(|stream| stream["decoded_us"].is_i64()), "{status:#}");
-            Ok(status)
-        })?;
-        ensure!(status["problems"] == serde_json::json!([]), "{:#}", status["problems"]);
         Ok(())
     });
 }
