@@ -214,7 +214,7 @@ fn restore_from_a_pruned_hub(tombstones_first: bool) {
         footage.ensure_pruned(&open(&agent.store)?, 2)?;
         verify("site-agent", agent)
     })
-    .unwrap();
+    .expect("the new machine has what had not expired");
 }
 
 #[test]
