@@ -81,6 +81,7 @@ impl Disk {
         });
         let db = DB::open_cf_descriptors(&options, &dir, families)
             .map_err(|source| OpenError::Database { dir: dir.clone(), source })?;
+        service::exit::skip_destructors();
         // RocksDB doesn't sync the parent folder.
         let parent =
             dir.parent().map_or(Ok(()), |parent| File::open(parent).and_then(|parent| parent.sync_all()));
@@ -112,6 +113,7 @@ impl Disk {
         let Ok(db) = DB::open_cf_for_read_only(&options, dir, FAMILIES, false) else {
             return Ok(None);
         };
+        service::exit::skip_destructors();
         let disk = Self {
             dir: dir.to_owned(),
             db: RwLock::new(Some(db)),

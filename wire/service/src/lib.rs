@@ -17,6 +17,7 @@
 //! | [`state_file`] | small state files, with a version and upgrades |
 //! | [`trial`] | keeps a new version from storing what the one before can't open, until it stays |
 //! | [`systemd`] | tells systemd that the daemon is ready and not stuck |
+//! | [`exit`] | ends a process while threads still use a database |
 //! | [`failpoint`] | steps at which a test can kill a daemon |
 
 pub mod allocator;
@@ -26,6 +27,7 @@ pub mod cli;
 pub mod clock;
 pub mod compat;
 pub mod config;
+pub mod exit;
 pub mod failpoint;
 mod log_filter;
 mod log_lines;

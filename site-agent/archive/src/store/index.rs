@@ -124,6 +124,7 @@ impl Index {
         let families = FAMILIES.into_iter().chain(["default"]).map(family);
         let db = DB::open_cf_descriptors(&options, &dir, families)
             .map_err(|source| ArchiveError::Index { dir: dir.clone(), source })?;
+        service::exit::skip_destructors();
         Ok(Self { dir, db, is_writable: true, deleted_entries: AtomicU64::new(0) })
     }
 
@@ -138,6 +139,7 @@ impl Index {
         options.set_track_and_verify_wals_in_manifest(true);
         let db = DB::open_cf_for_read_only(&options, &dir, FAMILIES, false)
             .map_err(|source| ArchiveError::Index { dir: dir.clone(), source })?;
+        service::exit::skip_destructors();
         Ok(Self { dir, db, is_writable: false, deleted_entries: AtomicU64::new(0) })
     }
 

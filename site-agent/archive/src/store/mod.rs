@@ -36,6 +36,8 @@ mod encryption;
 mod encryption_tests;
 mod error;
 mod eviction;
+#[cfg(test)]
+mod exit_tests;
 pub(crate) mod extent;
 mod file_system;
 #[doc(hidden)]
