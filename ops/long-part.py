@@ -9,14 +9,14 @@ import re
 import sys
 
 # Estimates of how long a test occupies two cores; the first match counts. Those that run alone weigh most.
-# target/nextest/default/junit.xml has the real times after a run.
+# target/nextest/long/junit.xml has the real times after a run.
 MINUTES = {
-    r"an_update_from_.*_in_every_scenario$": 8.0,
-    r"_nothing_in_every_scenario$": 30.0,
-    r"_in_every_scenario$|_over_three_years$": 20.0,
-    r"ten_minutes|_paused_and_cut_off$": 12.0,
-    r"^holdfast-sim|_with_random_seeds$|a_thousand_tamperings": 5.0,
-    r" e2e::long::|^holdfast-bench": 3.0,
+    r"(an_update_from_|a_planted_).*_in_every_scenario$|_with_random_seeds$": 7.0,
+    r"_loses_nothing_in_every_scenario$": 18.0,
+    r"_in_every_scenario$|ten_minutes": 12.0,
+    r"^holdfast-sim|a_thousand_tamperings|a_day_of_200_cameras": 5.0,
+    r" e2e::long::(fleet|update|arm64|containers|real_footage)::|^holdfast-bench": 3.0,
+    r" e2e::long::|^holdfast-fuzz|_over_three_years$|_paused_and_cut_off$": 1.0,
     r"": 0.5,
 }
 # What takes long to build or fetch. Tests with the same need share a part, so that only one machine waits for it.

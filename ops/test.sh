@@ -71,5 +71,4 @@ for need in "${needs[@]}"; do
         *) ops/release-cache.sh "$need" >/dev/null ;;
     esac
 done
-# Most of these have three hub nodes, so ten at a time would starve the cameras on two cores.
-exec cargo nextest run --locked --workspace --run-ignored only --test-threads 6 --filterset "$filter"
+exec cargo nextest run --locked --workspace --run-ignored only --profile long --filterset "$filter"
