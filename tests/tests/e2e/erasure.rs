@@ -185,6 +185,15 @@ fn restart_after(cluster: &mut Cluster, hours: u32) -> anyhow::Result<()> {
             ensure!(done["at_us"].as_i64() >= Some(today.0), "{}", hub.name);
         }
         Ok(())
+    })?;
+    // It waits for the holds at first, and says that it runs only after a round with them.
+    eventually("retention has made a round", PATIENCE, || {
+        for daemon in cluster.hubs.iter().chain([&*cluster.sites[0]]) {
+            let workers = &daemon.get("/status")?["workers"];
+            let has_run = |worker: &Value| worker["name"] == "retention" && worker["state"] == "running";
+            ensure!(workers.as_array().into_iter().flatten().any(has_run), "{}: {workers}", daemon.name);
+        }
+        Ok(())
     })
 }
 
