@@ -27,6 +27,8 @@ use crate::storage::complete_since;
 
 /// Interval between forecasts.
 const INTERVAL: Duration = Duration::from_secs(15);
+/// A new connection measures hardly any speed at first, so a forecast by it would give up the whole backlog.
+const MEASURED_AFTER: Duration = Duration::from_secs(5);
 /// The danger is considered over if no loss was forecast for this long, since the link's speed varies.
 const CALM_AFTER: Duration = Duration::from_secs(600);
 /// Maximum number of periods that an event lists.
@@ -55,6 +57,7 @@ impl Forecaster {
     pub async fn run(self, cache: Arc<ForecastCache>, worker: Worker) {
         let mut reported = ReportedLosses::default();
         loop {
+            self.wait_until_measured().await;
             let was_cut = self.is_cut();
             let (view, site) = (self.view.clone(), self.site.clone());
             let planned = tokio::task::spawn_blocking(move || -> archive::Result<_> {
@@ -107,6 +110,13 @@ impl Forecaster {
 
     fn is_cut(&self) -> bool {
         self.uplink.is_cut() || self.replication.is_line_stopped(&self.uplink.snapshot().path)
+    }
+
+    async fn wait_until_measured(&self) {
+        let link = self.uplink.snapshot();
+        if link.connected {
+            tokio::time::sleep(MEASURED_AFTER.saturating_sub(wire::clock::wall().since(link.since_us))).await;
+        }
     }
 
     /// A forecast lasts for the interval, or until the link is cut or back.
@@ -237,6 +247,8 @@ mod tests {
     use api::status::{FootagePeriod, LossReason};
 
     use super::*;
+    use crate::reconcile::PlannerSide;
+    use crate::replication::ReplicationConfig;
 
     const NOW: UnixMicros = UnixMicros(1_750_000_000_000_000);
 
@@ -249,6 +261,37 @@ mod tests {
             bytes: 1_000,
         };
         PredictedFootageLoss { period, at: NOW + CALM_AFTER, why: LossReason::Age }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_line_that_is_back_is_measured_before_the_next_forecast() {
+        let dir = tempfile::tempdir().unwrap();
+        let (archive, uplink) = (Archive::open(dir.path()).unwrap(), Arc::new(UplinkStatus::default()));
+        let (asked, mut forecasts) = tokio::sync::mpsc::unbounded_channel();
+        let view = Arc::new(BacklogPlanner {
+            side: PlannerSide::Site,
+            archive: archive.read_only(),
+            rules: None,
+            link: Arc::new(move |_| asked.send(wire::clock::now()).ok().and(None)),
+            policies: Arc::new(|_| StreamPolicies::default()),
+            backlog: Default::default(),
+        });
+        let replication = Arc::new(ReplicationRulesWatch::from_config(&ReplicationConfig {
+            streams: Default::default(),
+            event_rules: BTreeMap::new(),
+            limits: Vec::new(),
+            windows: Vec::new(),
+            zone: jiff::tz::TimeZone::UTC,
+        }));
+        let (site, origin) = (SiteId::new("shop-1").unwrap(), "1".repeat(32).parse().unwrap());
+        let forecaster = Forecaster { view, site, replication, archive, origin, uplink: uplink.clone() };
+        uplink.set_down("cut");
+        tokio::spawn(forecaster.run(Arc::default(), service::workers::Workers::default().add("forecast")));
+
+        let while_cut = forecasts.recv().await.unwrap();
+        uplink.update(|state| (state.connected, state.since_us) = (true, wire::clock::wall()));
+        let pause = forecasts.recv().await.unwrap() - while_cut;
+        assert!(MEASURED_AFTER / 2 < pause && pause < INTERVAL, "{pause:?}");
     }
 
     /// The reported streams, and whether they lose something.
