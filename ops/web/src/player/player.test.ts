@@ -3,6 +3,7 @@ import { SECOND } from '../lib/time';
 import { LiveConnection } from './live-connection';
 import { LiveEdge } from './live-edge';
 import { StallWatch } from './stall-watch';
+import { neighbourFrame } from './common/frames';
 import { correct } from './common/steer';
 import { expandG711 } from './live-sound';
 import { locate, stepFrame } from './sync';
@@ -71,6 +72,17 @@ describe('following the playhead', () => {
     expect(walk(100 * SECOND, 1)).toEqual(frames);
     expect(walk(123.9 * SECOND, -1)).toEqual(frames.toReversed());
     expect(walk(stepFrame(segments, framesOf, 115 * SECOND, 1), 1)).toEqual(frames.slice(8));
+  });
+
+  test('a step shows a frame that came early, although WebKitGTK gives each frame the same length', () => {
+    const frames = [0, 0.1, 0.2, 0.3, 0.45, 0.62, 0.7, 0.8, 0.86, 1, 1.1, 1.2];
+    for (let index = 1; index < frames.length - 1; index++) {
+      for (const direction of [1, -1]) {
+        const positionS = neighbourFrame(frames, frames[index - direction], direction)!;
+        expect(frames.findIndex((start) => positionS < start + 0.1)).toBe(index);
+        expect(frames.findLastIndex((start) => start <= positionS)).toBe(index);
+      }
+    }
   });
 
   test('Safari keeps its rate, and seeks instead', () => {

@@ -4,6 +4,8 @@
 const TICKS_PER_S = 90_000;
 /** A day at 60 frames a second. */
 const INDEXED_FRAMES_MAX = 5_200_000;
+const FRAME_MARGIN_S = 0.015;
+const NEAR_FRAMES = 30;
 
 /**
  * The contents of the boxes of a kind.
@@ -88,6 +90,23 @@ export function neighbourFrame(frames, positionS, direction) {
       0,
       frames.findLastIndex((start) => start <= positionS),
     ) + direction;
-  const [start, end = Infinity] = [frames[index], frames[index + 1]];
-  return start === undefined ? undefined : start + Math.min((end - start) / 2, 0.015);
+  const [before = -Infinity, start, end] = [frames[index - 1], frames[index], frames[index + 1]];
+  if (start === undefined) return undefined;
+  if (end === undefined) return start + FRAME_MARGIN_S;
+  // WebKitGTK gives every frame the length of the stream's frame rate, so the one before hides the start of one that came early.
+  const visibleFrom = Math.max(start, before + usualFrameLength(frames, index));
+  const margin = Math.min((end - start) / 2, FRAME_MARGIN_S);
+  return Math.min(visibleFrom + margin, end - margin);
+}
+
+/**
+ * The median around a frame.
+ * @param {number[]} frames At least two.
+ * @param {number} index
+ * @returns {number}
+ */
+function usualFrameLength(frames, index) {
+  const near = frames.slice(Math.max(0, index - NEAR_FRAMES), index + NEAR_FRAMES);
+  const lengths = near.slice(1).map((start, before) => start - near[before]);
+  return lengths.sort((one, other) => one - other)[Math.floor(lengths.length / 2)];
 }
