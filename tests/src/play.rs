@@ -16,6 +16,8 @@ use crate::web::Server;
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Debian's `nobody`: VLC does not run as root.
 const NOBODY: &str = "65534";
+/// Otherwise ffmpeg rounds times to whole frames, and complains when two get the same.
+const EXACT_TIMES: [&str; 2] = ["-enc_time_base:v", "1:90000"];
 
 /// Counts the frames that ffmpeg decodes from a file or URL. Any diagnostic is an error.
 pub fn decoded_frames(input: &str) -> anyhow::Result<u64> {
@@ -32,7 +34,8 @@ pub fn decoded_frames(input: &str) -> anyhow::Result<u64> {
 /// Decodes `seconds` of a live stream. Any diagnostic from ffmpeg is an error.
 pub fn decodes(input: &str, seconds: u32) -> anyhow::Result<()> {
     let mut ffmpeg = Command::new("ffmpeg");
-    ffmpeg.args(["-nostdin", "-v", "error", "-i", input, "-t", &seconds.to_string(), "-f", "null", "-"]);
+    ffmpeg.args(["-nostdin", "-v", "error", "-i", input, "-t", &seconds.to_string()]);
+    ffmpeg.args(EXACT_TIMES).args(["-f", "null", "-"]);
     quiet(ffmpeg, "ffmpeg").map(drop)
 }
 

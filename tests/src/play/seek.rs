@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 
-use super::{Browser, PATIENCE, VlcFolder, finish, quiet, vlc};
+use super::{Browser, EXACT_TIMES, PATIENCE, VlcFolder, finish, quiet, vlc};
 
 const CLOCK_BITS: usize = 20;
 
@@ -27,7 +27,7 @@ fn clocks_from(file: &Path, start_s: Option<f64>) -> anyhow::Result<Vec<u32>> {
     ffmpeg.args(start_s.into_iter().flat_map(|start| ["-ss".to_owned(), start.to_string()]));
     ffmpeg.arg("-i").arg(file).args(["-fps_mode", "passthrough", "-vf"]);
     ffmpeg.arg(format!("format=gray,crop=iw:1:0:2,scale={CLOCK_BITS}:1:flags=neighbor"));
-    ffmpeg.args(["-f", "rawvideo", "-"]);
+    ffmpeg.args(EXACT_TIMES).args(["-f", "rawvideo", "-"]);
     let clock = |row: &[u8]| row.iter().fold(0, |bits, grey| bits * 2 + u32::from(*grey > 127));
     Ok(quiet(ffmpeg, "ffmpeg")?.stdout.chunks(CLOCK_BITS).map(clock).collect())
 }
@@ -92,3 +92,21 @@ v.onloadeddata = async () => {
   say(clocks);
 };
 </script>"#;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_frame_that_came_early_is_no_error() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("uneven.mp4");
+        let mut ffmpeg = Command::new("ffmpeg");
+        ffmpeg.args("-v error -f lavfi -i testsrc=s=160x90:r=10:d=6 -bf 0".split(' '));
+        // The frame of 5 s comes at 4.91 s.
+        ffmpeg.args(["-bsf:v", r"setts=ts=TS-TS*0.018*eq(N\,50)"]).arg(&file);
+        quiet(ffmpeg, "ffmpeg").unwrap();
+        assert_eq!(clocks(&file).unwrap().len(), 60);
+        crate::play::decodes(&file.to_string_lossy(), 6).unwrap();
+    }
+}
