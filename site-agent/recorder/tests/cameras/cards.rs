@@ -52,13 +52,17 @@ pub(crate) fn camera(server: &CameraServer, password: &str) -> Camera {
     }
 }
 
-/// The card, once it has 4.5 s, and the 2 s that begin in the middle of its second group of pictures.
-async fn filled(server: &CameraServer, client: &CardClient) -> (Card, Range<UnixMicros>) {
+async fn await_frames(server: &CameraServer, count: usize) {
     let deadline = clock::now() + SOON;
-    while server.log("cam", "video", 0).len() < 113 {
+    while server.log("cam", "video", 0).len() < count {
         assert!(clock::now() < deadline, "the camera doesn't run");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
+}
+
+/// The card, once it has 4.5 s, and the 2 s that begin in the middle of its second group of pictures.
+async fn filled(server: &CameraServer, client: &CardClient) -> (Card, Range<UnixMicros>) {
+    await_frames(server, 113).await;
     let card = client.search().await.unwrap().expect("a card");
     let start = card.held().expect("pictures").start + Duration::from_millis(1500);
     (card, start..start + 2 * SECOND)
@@ -318,4 +322,35 @@ async fn a_gateway_s_filters_pass_what_the_client_sends() {
         &play(&client, &card, period.clone(), false).await.unwrap().pictures,
         &period,
     );
+}
+
+/// The tests of outages rely on it.
+#[tokio::test]
+async fn the_test_camera_goes_on_recording_when_its_recorder_dies_with_frames_unread() {
+    let server = CameraServer::start(&["cam=size=320x240,fps=50,kbit=8000,onvif=wsse,card=on"]);
+    let url = server.url("cam");
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    // So that the buffers of both ends are full after a few frames.
+    socket.set_recv_buffer_size(2048).unwrap();
+    socket2::SockRef::from(&socket).set_tcp_mss(500).unwrap();
+    let address = url.as_str().split('/').nth(2).unwrap();
+    let mut recorder = socket.connect(address.parse().unwrap()).await.unwrap();
+    let mut ask = async |request: String, header: &str| {
+        let request = format!("{request} RTSP/1.0\r\nCSeq: 1\r\n{header}\r\n\r\n");
+        recorder.write_all(request.as_bytes()).await.unwrap();
+        let mut answer = String::new();
+        while !answer.ends_with("\r\n\r\n") {
+            answer.push(recorder.read_u8().await.unwrap().into());
+        }
+        assert!(answer.contains("RTSP/1.0 200"), "{answer}");
+        answer
+    };
+    // Without it, the server makes a second pipeline.
+    ask(format!("DESCRIBE {url}"), "Accept: application/sdp").await;
+    let answer = ask(format!("SETUP {url}/stream=0"), "Transport: RTP/AVP/TCP;unicast;interleaved=0-1").await;
+    ask(format!("PLAY {url}"), answer.lines().find(|line| line.starts_with("Session")).unwrap()).await;
+    let frames = || server.log("cam", "video", 0).len();
+    await_frames(&server, frames() + 50).await;
+    drop(recorder);
+    await_frames(&server, frames() + 50).await;
 }
