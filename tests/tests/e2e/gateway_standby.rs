@@ -36,8 +36,7 @@ fn three_sites_with_the_same_addresses_are_taken_over_through_their_gateways() {
         let mut killed = Vec::new();
         for site in 0..3 {
             let requests = keyframe_requests(scene, site)?;
-            scene.rig.kill_agent(site)?;
-            killed.push(wall());
+            killed.push(scene.rig.sites[site].kill()?);
             scene.await_recorded(Side::Hub, site, wall(), 1.0)?;
             wait_until("the standby requests a keyframe", PATIENCE, || {
                 Ok(keyframe_requests(scene, site)? > requests)

@@ -36,8 +36,7 @@ fn a_standby_that_asks_for_a_keyframe_begins_sooner() {
         let asked = keyframes_asked(scene)?;
         ensure!(asked > 0, "the site's own recorder asked for none as it began");
         await_keyframe(scene, "plain")?;
-        scene.rig.kill_agent(0)?;
-        let killed = wire::clock::wall();
+        let killed = scene.rig.sites[0].kill()?;
         scene
             .await_authority(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
         scene.await_recorded(Side::Hub, 0, killed, 14.0)?;

@@ -20,8 +20,7 @@ fn standby_footage_is_restored_to_the_site() {
         let began = wire::clock::wall();
         scene.await_protected(0)?;
         scene.await_recorded(Side::Hub, 0, began, 3.0)?;
-        scene.rig.kill_agent(0)?;
-        let killed = wire::clock::wall();
+        let killed = scene.rig.sites[0].kill()?;
         scene
             .await_authority(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
         let taken = wire::clock::wall();

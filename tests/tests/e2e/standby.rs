@@ -23,8 +23,7 @@ fn is_home(life: &Value) -> bool {
 fn a_dead_recorder_is_taken_over_and_gets_its_authority_back() {
     play(&[site("shop-1", vec![camera("till-1"), camera("door-1")])], &STANDBY, |scene| {
         let began = start(scene)?;
-        scene.rig.kill_agent(0)?;
-        let killed = wire::clock::wall();
+        let killed = scene.rig.sites[0].kill()?;
         let took = scene.await_authority(0, "the standby has authority", is_recording)?;
         ensure!(took < TAKEOVER, "it took {took:?}");
         let taken = wire::clock::wall();

@@ -259,8 +259,7 @@ impl Demo {
         self.show.say(&format!(
             "killing the recorder of {id}; the hub reaches its cameras only through the gateway"
         ));
-        rig.kill_agent(KILLED_SITE)?;
-        let killed = wire::clock::wall();
+        let killed = rig.sites[KILLED_SITE].kill()?;
         let wait = |what: &str, rig: &Rig, right: &dyn Fn(&Value) -> bool| {
             wait_until(what, FAILOVER_MAX, || {
                 self.show.draw(rig, self.began, "recorder killed");
