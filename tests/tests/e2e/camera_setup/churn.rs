@@ -7,6 +7,7 @@ use rand::seq::SliceRandom;
 use testbed::rig::{CameraPlan, Rig};
 
 use super::{await_agreement, await_streams, holdfast, keep_in_file, says, small_camera, start, url};
+use crate::e2e::events_uplink::await_in_sync;
 
 /// Two are in the site's file, and two are added through the API.
 const STEADY: [&str; 4] = ["file-1", "file-2", "api-1", "api-2"];
@@ -31,6 +32,8 @@ fn four_cameras_miss_no_frame_while_fifty_are_added_changed_and_removed() {
         scene.rig.sites[0].cameras.truncate(STEADY.len());
         let done = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, done, 4.0)?;
+        // Each change interrupts the upload, and a site that stops sends its backlog only for a few seconds.
+        await_in_sync(&scene.rig.sites[0], done)?;
         for account in stop_and_verify(scene)? {
             println!("{}: {:?}", account.camera, account.hub);
             account.ensure_no_gap()?;
