@@ -67,10 +67,11 @@ fn movement_is_an_event_at_its_time_and_place_and_a_covered_camera_is_a_problem(
 #[ignore = "long: ten minutes of video; ops/test.sh --long"]
 fn twenty_visits_to_a_corner_are_found_in_a_shop_that_is_never_still_for_ten_minutes() {
     watch_a_film(|scene, film| {
+        let empty = picture(room);
         let mut visits = Vec::new();
         for visit in 0..20 {
             let (enters, stays) = (30 + visit * 37 % 130, 20 + visit * 13 % 50);
-            show(film, 45 * FPS, |number| picture(|x, y| busy_shop(number, enters..enters + stays, x, y)))?;
+            show(film, 45 * FPS, |number| busy_shop(&empty, number, enters..enters + stays))?;
             let began = wire::clock::wall();
             visits.push(began.0 + (enters * 1_000_000 / FPS) as i64);
             scene.await_recorded(Side::Site, 0, began, 30.0)?;
@@ -92,14 +93,19 @@ fn twenty_visits_to_a_corner_are_found_in_a_shop_that_is_never_still_for_ten_min
 }
 
 /// Five people walk to and fro, two of them up to the lower left corner. A sixth is in that corner during `visit`.
-fn busy_shop(number: usize, visit: std::ops::Range<usize>, x: usize, y: usize) -> u8 {
+/// Only they are drawn, since the next film must be ready before the last one ends.
+fn busy_shop(empty: &[u8], number: usize, visit: std::ops::Range<usize>) -> Vec<u8> {
     let to_and_fro = |step: usize, length: usize| length - (step % (2 * length)).abs_diff(length);
-    let covers = |left: usize, top: usize| (left..left + 12).contains(&x) && (top..top + 36).contains(&y);
-    let is_crowd = [(0, 2, 3), (0, 20, 5), (0, 40, 2), (80, 75, 4), (80, 104, 3)]
-        .iter()
-        .any(|&(left, top, pace)| covers(left + to_and_fro(number * pace + top, WIDTH - 12 - left), top));
-    let is_visitor = visit.contains(&number) && covers(to_and_fro(2 * (number - visit.start), 36), 102);
-    if is_crowd || is_visitor { 30 } else { room(x, y) }
+    let crowd = [(0, 2, 3), (0, 20, 5), (0, 40, 2), (80, 75, 4), (80, 104, 3)]
+        .map(|(left, top, pace)| (left + to_and_fro(number * pace + top, WIDTH - 12 - left), top));
+    let visitor = visit.contains(&number).then(|| (to_and_fro(2 * (number - visit.start), 36), 102));
+    let mut picture = empty.to_vec();
+    for (left, top) in crowd.into_iter().chain(visitor) {
+        for y in top..top + 36 {
+            picture[y * WIDTH + left..][..12].fill(30);
+        }
+    }
+    picture
 }
 
 /// Of the first site, since a day ago, the oldest first.
