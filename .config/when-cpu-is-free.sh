@@ -4,7 +4,9 @@
 set -euo pipefail
 busy_percent_max=65
 # A machine that is busy with something else still starts a test every 20 s.
-samples_max=40
+samples_max=40 sample_s=0.5
+# Long tests run for minutes, so at that pace they would pile up on a slow machine. They wait for up to three minutes.
+[ "${NEXTEST_PROFILE:-}" != long ] || busy_percent_max=70 samples_max=60 sample_s=3
 
 # Work at low priority gives way, so it counts as spare time.
 sample() {
@@ -19,7 +21,7 @@ sample() {
     sample
     for ((n = 0; n < samples_max; n++)); do
         busy_before=$busy total_before=$total
-        sleep 0.5
+        sleep $sample_s
         sample
         ((100 * (busy - busy_before) > busy_percent_max * (total - total_before))) || break
     done
