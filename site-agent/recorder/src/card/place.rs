@@ -177,7 +177,9 @@ fn align(
             // The stored pictures have the time of their arrival. The clocks tell how late that was, unless the
             // camera's was set since or it stamps late; then the usual latency is the limit.
             let delay = (magnitude(shift) + piece.clock_error).max(LATENCY);
-            Ok((shift, delay.max(near.iter().map(error).max().unwrap_or_default() + drift)))
+            // No picture arrives before it is taken. If one seems to, the near ones may agree only because they came late.
+            let early = far.iter().filter(|(other, _)| *other < 0);
+            Ok((shift, delay.max(near.iter().chain(early).map(error).max().unwrap_or_default() + drift)))
         }
         (None, Some(&(shift, _))) => {
             let seconds = magnitude(shift).as_secs_f64();

@@ -66,6 +66,16 @@ fn the_stated_error_covers_the_delay_of_the_live_pictures_however_long_or_hidden
 }
 
 #[test]
+fn a_stall_of_the_live_stream_does_not_hide_that_the_card_is_ahead() {
+    let mut live = recorded([30, 40, 60]);
+    live[2].time = ms(15_000);
+    let ahead = place(&piece(5_000, 15_000), &card(0..200, 10_000), &live).unwrap();
+    assert_eq!((ahead.shift_us, ahead.time_error.as_millis()), (-1_000_000, 9_100));
+    let right = place(&piece(5_000, 15_000), &card(0..200, 0), &live).unwrap();
+    assert_eq!((right.shift_us, right.time_error.as_millis()), (0, 500));
+}
+
+#[test]
 fn nothing_of_deleted_time_is_stored() {
     let after = |from_ms, to_ms| Piece { deleted_until: Some(ms(from_ms)), ..piece(from_ms, to_ms) };
     assert_eq!(place(&after(5_300, 15_000), &card(0..200, 0), &[]).unwrap().runs[0].pictures.start, 60);
