@@ -65,9 +65,15 @@ fn sites_share_the_room_for_standbys_and_one_that_is_left_without_is_a_problem_a
         cluster.hubs[2].kill()?;
         let orphan = cluster.sites[standbys[&2]].name.as_str();
         eventually("the site of the dead standby is not recorded", PATIENCE, || {
-            let problems = cluster.hubs[0].get("/status")?["problems"].take();
-            let mut all = problems.as_array().into_iter().flatten();
-            ensure!(all.any(|one| one["kind"] == "not_recorded" && one["site"] == orphan), "{problems:#}");
+            // Only one of them asks its cameras.
+            for node in &cluster.hubs[..2] {
+                let problems = node.get("/status")?["problems"].take();
+                let mut all = problems.as_array().into_iter().flatten();
+                ensure!(
+                    all.any(|one| one["kind"] == "not_recorded" && one["site"] == orphan),
+                    "{problems:#}"
+                );
+            }
             Ok(())
         })?;
         await_without_room(cluster, &[living, &[standbys[&2]]].concat())

@@ -11,7 +11,7 @@ use cluster::peers::{HubPeers, PeerMessage, Recipients};
 use cluster::sites::SiteRegistry;
 use cluster::{NodeContext, boot};
 use control_log::{AppliedEntry, ControlLog, LogSubscription};
-use decide::control::{CameraHandoverState, ControlEvent, ControlState, HostKind, SiteRecord};
+use decide::control::{CameraHandoverState, ControlEvent, ControlState, HostKind, SiteRecord, StandbyTier};
 use decide::detector::{AbstainReason, NodeHealth};
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::{CameraReport, Heartbeat};
@@ -346,10 +346,12 @@ impl Task {
         let now = boot();
         self.node.handle_probe_results(now, &answers);
         self.publish_protection(now);
+        // Without a candidate, only these reports tell the other nodes a dead recorder from a cut line.
+        let is_needed = self.state.site(&answers.site).is_some_and(|site| {
+            site.candidate().map_or(site.spec.tier != StandbyTier::None, |host| *host == self.host)
+        });
+        let is_news = is_needed || now.since(self.reported_at) >= SPARE_REPORT_INTERVAL;
         // A host that wouldn't learn of its authority must not be a candidate.
-        let is_candidate =
-            self.state.site(&answers.site).is_some_and(|site| site.candidate() == Some(&self.host));
-        let is_news = is_candidate || now.since(self.reported_at) >= SPARE_REPORT_INTERVAL;
         if is_news && self.node.abstain_reason(now).is_none() {
             self.reported_at = now;
             self.peers.send(Recipients::All, &PeerMessage::Answers(answers));
