@@ -49,7 +49,7 @@ class Card:
         if self.spec.card in card_holes.KINDS:
             self.holes = card_holes.Holes(self, urllib.parse.urlsplit(url).hostname)
         login = f'user-id="{self.spec.user}" user-pw="{self.spec.password}"' if self.spec.user else ""
-        # The server holds a track back while none of its TCP clients reads, and may go on doing so after they have died.
+        # The server holds a track back while none of its TCP clients reads, sometimes even after they have died.
         protocols = "udp" if self.spec.transport == "udp" else "tcp"
         source = f"rtspsrc location={url} protocols={protocols} user-agent={USER_AGENT} {login}"
         self.client = Gst.parse_launch(f"{source} ! fakesink")
