@@ -235,7 +235,7 @@ fn heartbeats(line: &SiteVerdict, holder: &str) -> String {
             format!("none from {holder} at a majority of nodes; its cameras are reachable")
         }
         SiteVerdict::Dark => {
-            format!("none from {holder} at a majority of nodes; its cameras are unreachable too")
+            format!("none from {holder} at a majority of nodes; no standby reaches its cameras")
         }
         SiteVerdict::Open => format!("none from {holder} at this node; waiting for the other nodes"),
         SiteVerdict::Unknown => "in a state that this program doesn't know: see --json".to_owned(),

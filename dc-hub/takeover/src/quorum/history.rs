@@ -102,7 +102,9 @@ fn description(report: &VerdictReport) -> String {
             format!("recorder {holder} is running, but is not recording some reachable cameras")
         }
         SiteVerdict::RecorderLost => format!("recorder {holder} is down, but its cameras are reachable"),
-        SiteVerdict::SiteDark => format!("recorder {holder} and its cameras are unreachable"),
+        SiteVerdict::SiteDark => {
+            format!("recorder {holder} is unreachable, and no standby reaches its cameras")
+        }
         SiteVerdict::Undecided => format!("no heartbeats from recorder {holder}: asking the other nodes"),
     }
 }
