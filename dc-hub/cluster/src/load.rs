@@ -37,6 +37,7 @@ struct Lateness {
     /// When the task on each set of threads is next due.
     due: [Option<BootInstant>; 2],
     spell: Option<Spell>,
+    logged_at: Option<BootInstant>,
 }
 
 /// A time in which the node was late again and again.
@@ -48,7 +49,8 @@ struct Spell {
 }
 
 impl Lateness {
-    fn handle_sample(&mut self, threads: usize, now: BootInstant) {
+    /// Returns a delay for the log, which gets one in [`OVERLOADED_AFTER`] at most.
+    fn handle_sample(&mut self, threads: usize, now: BootInstant) -> Option<Duration> {
         let lag =
             self.due[threads].replace(now + SAMPLE_INTERVAL).map_or(Duration::ZERO, |due| now.since(due));
         if lag >= LATE_AFTER {
@@ -56,7 +58,12 @@ impl Lateness {
             let spell = spell.unwrap_or(Spell { first: now, last: now - lag, late_time: Duration::ZERO });
             let added = lag.min(now.since(spell.last)).min(STALL_MAX);
             self.spell = Some(Spell { last: now, late_time: spell.late_time + added, ..spell });
+            if self.logged_at.is_none_or(|at| now.since(at) >= OVERLOADED_AFTER) {
+                self.logged_at = Some(now);
+                return Some(lag);
+            }
         }
+        None
     }
 
     fn late_at(&self, now: BootInstant) -> Option<BootInstant> {
@@ -87,7 +94,10 @@ impl NodeLoad {
 
     async fn measure(self, threads: usize) {
         loop {
-            self.0.lock().handle_sample(threads, boot());
+            let lag = self.0.lock().handle_sample(threads, boot());
+            if let Some(lag) = lag {
+                tracing::info!(?lag, "this node is late, so it waits longer before it votes for a takeover");
+            }
             tokio::time::sleep(SAMPLE_INTERVAL).await;
         }
     }
@@ -129,7 +139,7 @@ mod tests {
         let (mut lateness, mut now) = (Lateness::default(), BootInstant(1_000_000));
         for lag in [&0].into_iter().chain(lags_ms) {
             now = now + SAMPLE_INTERVAL + Duration::from_millis(*lag);
-            (0..2).for_each(|threads| lateness.handle_sample(threads, now));
+            (0..2).for_each(|threads| _ = lateness.handle_sample(threads, now));
         }
         (lateness, now)
     }
@@ -145,6 +155,14 @@ mod tests {
         assert_eq!(state(&[250, 60_000]), (true, false), "it was suspended");
         assert_eq!(state(&[400; 12]), (true, true));
         assert_eq!(state(&[&[400; 12][..], &[0; 50]].concat()), (false, false));
+    }
+
+    #[test]
+    fn a_delay_is_logged_at_once_and_then_every_five_seconds() {
+        let (mut lateness, began) = after(&[150]);
+        let second = Duration::from_secs(1);
+        let logged = (1..=12).filter(|n| lateness.handle_sample(0, began + second * *n).is_some());
+        assert_eq!(Vec::from_iter(logged), [1, 6, 11]);
     }
 
     #[test]

@@ -66,11 +66,15 @@ impl Proposals {
 
 async fn propose(log: &ControlLog, command: ControlCommand) {
     match log.propose(command.clone()).await {
-        Ok(proposed) => {
-            if let Err(refusal) = proposed.outcome {
-                tracing::debug!(?command, %refusal, "refused");
-            }
-        }
+        Ok(proposed) => match (proposed.outcome, &command) {
+            (Err(refusal), _) => tracing::debug!(?command, %refusal, "refused"),
+            // A round that ends without a verdict leaves no other trace of who voted when.
+            (Ok(_), ControlCommand::VoteSilent { site, quiet, .. }) => tracing::info!(
+                %site, silent_for = ?quiet.silent_for, required = ?quiet.required, evidence = ?quiet.evidence,
+                "this node has voted that the recorder is silent"
+            ),
+            (Ok(_), _) => {}
+        },
         Err(ProposeError::NoLeader) => {} // as long as nobody leads nothing can be decided
         Err(error) => tracing::debug!(?command, %error, "not proposed"),
     }
