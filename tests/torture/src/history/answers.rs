@@ -43,6 +43,12 @@ fn origin_of(span: &Value) -> &str {
     span["origin"].as_str().unwrap_or_default()
 }
 
+/// Neither a problem of the past nor a busy node tells that a fault lasts.
+fn tells_of_a_fault(problems: &Value) -> bool {
+    let mut kinds = list(&problems["problems"]).iter().filter_map(|problem| problem["kind"].as_str());
+    kinds.any(|kind| !LASTING_PROBLEMS.contains(&kind) && kind != "node_overloaded")
+}
+
 /// Its body if it is a success. Any refusal other than "unavailable" breaks `rule`.
 pub(super) fn succeeded(reply: anyhow::Result<Reply>, rule: Rule) -> Result<Reply, Answer> {
     match reply {
@@ -120,21 +126,14 @@ impl<N: Lines> Player<N> {
         let lasting = faults
             .map(|(fault, since)| (Some(*fault), *since))
             .chain(self.hidden_since.map(|since| (None, since)));
-        let overdue: Vec<_> = lasting.filter(|(_, since)| since.elapsed() > NOTICED_WITHIN).collect();
+        let overdue = lasting.min_by_key(|(_, since)| *since);
+        let overdue = overdue.filter(|(_, since)| since.elapsed() > NOTICED_WITHIN);
         let problems = match ask::json(&self.stage.hubs[node], "/problems") {
             Ok(problems) => problems,
             Err(error) => return Answer::Unknown(format!("{error:#}")),
         };
-        let is_of_the_past = |problem: &Value| LASTING_PROBLEMS.iter().any(|kind| problem["kind"] == *kind);
-        let is_unsaid = |fault: &Option<Fault>| match fault {
-            // Only the site sees these. The frames that they cost don't tell that they last.
-            Some(Fault::HungDisk { .. } | Fault::ReadOnlyDisk { .. }) => {
-                list(&problems["problems"]).iter().all(is_of_the_past)
-            }
-            _ => problems["total"] == 0,
-        };
-        match overdue.into_iter().map(|(fault, _)| fault).find(is_unsaid) {
-            Some(fault) => Answer::Wrong(
+        match overdue.filter(|_| !tells_of_a_fault(&problems)) {
+            Some((fault, _)) => Answer::Wrong(
                 Rule::FalselyWell,
                 format!("{} has no problem despite {fault:?}: {problems}", self.stage.hubs[node].name),
             ),
@@ -285,5 +284,23 @@ impl<N: Lines> Player<N> {
             Ok(reply) => Answer::Wrong(Rule::CaseLost, format!("{} gives other bytes", reply.request)),
             Err(answer) => answer,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn overload_and_lost_frames_dont_hide_a_fault_that_no_problem_names() {
+        let tells = |kinds: &[&str]| {
+            let problems = Vec::from_iter(kinds.iter().map(|kind| json!({ "kind": kind })));
+            tells_of_a_fault(&json!({ "problems": problems }))
+        };
+        assert!(!tells(&[]));
+        assert!(!tells(&["node_overloaded", "frames_lost", "new_passwords"]));
+        assert!(tells(&["node_overloaded", "node_down"]));
     }
 }
