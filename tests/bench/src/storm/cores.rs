@@ -1,5 +1,6 @@
 //! Who gets the processor when there isn't enough of it.
 
+use std::io::ErrorKind;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
@@ -8,6 +9,14 @@ use anyhow::{Context, ensure};
 pub(super) fn prefer_this_thread() -> anyhow::Result<()> {
     let thread = std::fs::read_link("/proc/thread-self")?;
     run(Command::new("renice").args(["-n", "-15", "-p"]).arg(thread.file_name().context("the thread's id")?))
+}
+
+/// Where Linux divides CPU time by sessions, a thread's priority counts only within its own. So a node's whole session gives way.
+pub(super) fn give_way(node: u32) -> anyhow::Result<()> {
+    match std::fs::write(format!("/proc/{node}/autogroup"), "15") {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        written => written.context("lower the priority of a node's session"),
+    }
 }
 
 /// Threads that it starts later stay there too.

@@ -80,6 +80,11 @@ impl<'a> Fleet<'a> {
         let room = [("SITES_AT_ONCE", at_once), ("STREAMS_MAX", streams), ("RATE_MBIT_MAX", streams)]
             .map(|(key, value)| format!("HOLDFAST__STANDBY__{key}={value}"));
         installation.start_nodes(&room)?;
+        if let Err(error) =
+            installation.nodes().try_for_each(|node| super::cores::give_way(node.process_id()?))
+        {
+            eprintln!("the simulated sites have no priority over the nodes: {error:#}");
+        }
         let (runtime, camera_runtime) = (preferred_thread()?, preferred_thread()?);
         let clip = Clip::encode()?;
         let cameras = camera_runtime.block_on(async { cameras::start(clip) })?;

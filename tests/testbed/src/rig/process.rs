@@ -2,7 +2,6 @@
 
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -29,7 +28,9 @@ impl Process {
         log: &Path,
     ) -> anyhow::Result<Self> {
         // setpriv ends the process with this one, without unsafe code here.
-        let mut line: Vec<String> = ["setpriv", "--pdeathsig", "KILL"].map(String::from).into();
+        // Each process stands for a machine, and gets a session of its own. Where Linux divides CPU time by sessions, it then doesn't
+        // queue behind the tools of other tests. And Ctrl-C reaches only the demo, which needs its daemons for the final count.
+        let mut line: Vec<String> = ["setpriv", "--pdeathsig", "KILL", "setsid"].map(String::from).into();
         if let Some(namespace) = namespace {
             line.extend(["ip", "netns", "exec", namespace].map(String::from));
         }
@@ -38,8 +39,6 @@ impl Process {
         let file = file.with_context(|| format!("open {}", log.display()))?;
         let mut child = programs::without_proxy(&mut Command::new(&line[0]))
             .args(&line[1..])
-            // Ctrl-C must reach only the demo, which still needs its daemons for the final count.
-            .process_group(0)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -280,5 +279,18 @@ pub mod programs {
 
     fn text(path: impl AsRef<Path>) -> String {
         path.as_ref().to_string_lossy().into_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_leads_a_session_of_its_own() {
+        let dir = tempfile::tempdir().unwrap();
+        let command = ["sh", "-c", "echo session $(ps -o sid= -p $$)"].map(String::from);
+        let mut process = Process::start("shell", &command, None, &dir.path().join("log")).unwrap();
+        assert_eq!(process.await_line("session", STOP).unwrap(), format!("session {}", process.id()));
     }
 }
