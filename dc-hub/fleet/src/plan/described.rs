@@ -7,6 +7,7 @@ use api::joining::CameraNetworks;
 use decide::SiteId;
 use decide::control::ControlState;
 use decide::control::fleet::{CameraChanges, Labels, Profile, Settings, SitePlan};
+use decide::control::retention::RetentionRule;
 use wire::text::excerpt;
 
 use super::cameras::{Author, CameraPlanner};
@@ -28,6 +29,8 @@ struct Planner<'a> {
     only: Labels,
     /// As they are to be.
     profiles: Vec<Profile>,
+    /// Those that the description names, with nothing but the hub's retention.
+    named: Vec<Profile>,
 }
 
 /// The error has all that is wrong, one a line.
@@ -36,7 +39,8 @@ pub(super) fn plan(state: &ControlState, asked: &ApplyFleet, author: &Author) ->
     let mut draft = Draft::new(state, author);
     let only = checked_labels(&asked.only, &Labels::new(), "only", &mut draft.errors);
     let keyring = Keyring::new(draft.key());
-    let mut planner = Planner { asked, author, keyring, draft, only, profiles: Vec::new() };
+    let mut planner =
+        Planner { asked, author, keyring, draft, only, profiles: Vec::new(), named: Vec::new() };
     let touched = planner.profiles(state.fleet().profiles())?;
     let (mut described, mut chosen) = (BTreeSet::new(), 0);
     for site in &asked.fleet.sites {
@@ -154,6 +158,11 @@ impl Planner<'_> {
             let labels = checked_labels(&profile.labels, &Labels::new(), &place, errors);
             named.push(Profile { name, labels, settings: checked(&profile.settings, &place, errors) });
         }
+        self.named = Vec::from_iter(named.iter().map(|Profile { name, labels, settings }| Profile {
+            name: name.clone(),
+            labels: labels.clone(),
+            settings: Settings { hub: settings.hub, ..Settings::default() },
+        }));
         let (mut touched, mut in_order) = (named.clone(), named.iter().cloned());
         // The named ones take the places of their predecessors, in their new order.
         for profile in stored {
@@ -173,6 +182,11 @@ impl Planner<'_> {
             self.draft.set_profiles(&self.profiles);
         }
         Ok(touched)
+    }
+
+    /// What the description itself states of the hub's retention for a site.
+    fn described_retention(&self, stated: SitePlan, labels: &Labels) -> RetentionRule {
+        stated.resolved_with(&self.named, labels).resolved.hub
     }
 
     fn is_chosen(&self, labels: &Labels) -> bool {
@@ -218,8 +232,9 @@ impl Planner<'_> {
             && keys(&plan.resolved) == keys(&explained.resolved);
         let target = if is_as_exported {
             streams::check(site, &plan, &cameras, &mut self.draft.errors);
-            Target { rule: explained.resolved.hub, ..Target::new(site, Some(site.plan())) }
+            Target::new(site, Some(site.plan()))
         } else {
+            let described = self.described_retention(plan.clone(), &labels);
             if !self.asked.prune {
                 let (stated, own) = (keys(&plan.own), plan.own.over(&site.plan().own));
                 for key in keys(&own).into_keys().filter(|key| !stated.contains_key(key)) {
@@ -230,7 +245,7 @@ impl Planner<'_> {
             }
             check_combined(&plan, place, &mut self.draft);
             streams::check(site, &plan, &cameras, &mut self.draft.errors);
-            Target::new(site, Some(plan))
+            Target::with_retention(site, Some(plan), described)
         };
         self.draft.set_site(site, Target { labels, cameras, camera_networks, ..target });
         true
@@ -284,7 +299,8 @@ impl Planner<'_> {
             let cameras = planner.finish().unwrap_or_default();
             // A site that has a join command may still come.
             let (labels, camera_networks) = (Labels::new(), (!site.is_invited()).then(Vec::new));
-            self.draft.set_site(site, Target { labels, cameras, camera_networks, ..Target::new(site, None) });
+            let target = Target::with_retention(site, None, RetentionRule::default());
+            self.draft.set_site(site, Target { labels, cameras, camera_networks, ..target });
             return true;
         }
         let kind = match self.asked.prune {
@@ -299,7 +315,8 @@ impl Planner<'_> {
             let plan = plan.resolved_with(&self.profiles, &site.labels);
             check_combined(&plan, &format!("site {}", site.id), &mut self.draft);
             streams::check(site, &plan, &CameraChanges::default(), &mut self.draft.errors);
-            self.draft.set_site(site, Target::new(site, Some(plan)));
+            let described = self.described_retention(SitePlan::default(), &site.labels);
+            self.draft.set_site(site, Target::with_retention(site, Some(plan), described));
         }
         true
     }

@@ -60,17 +60,32 @@ pub(super) struct Planned {
 }
 
 impl Target {
-    /// Of the hub's retention, it touches only the limits that the fleet states or has stated.
+    /// It leaves the hub's retention as it is.
     pub(super) fn new(site: &Present, plan: Option<SitePlan>) -> Self {
-        let (present, stated) = (site.settings().hub, site.plan().resolved.hub);
-        let wanted = plan.as_ref().map(|plan| plan.resolved.hub).unwrap_or_default();
-        let rule = RetentionRule {
-            age: wanted.age.or(present.age.filter(|_| present.age != stated.age)),
-            bytes: wanted.bytes.or(present.bytes.filter(|_| present.bytes != stated.bytes)),
-        };
-        let (labels, cameras) = (site.labels.clone(), CameraChanges::default());
+        let (labels, rule, cameras) = (site.labels.clone(), site.settings().hub, CameraChanges::default());
         Self { plan, labels, rule, cameras, camera_networks: None, withdraws_rejected: false }
     }
+
+    /// The hub's retention follows the plan. `described` is what the description itself states of it for this site.
+    pub(super) fn with_retention(site: &Present, plan: Option<SitePlan>, described: RetentionRule) -> Self {
+        let (present, before) = (site.settings().hub, site.plan().resolved.hub);
+        let after = plan.as_ref().map(|plan| plan.resolved.hub).unwrap_or_default();
+        let rule = RetentionRule {
+            age: next_limit(present.age, (before.age, after.age), described.age),
+            bytes: next_limit(present.bytes, (before.bytes, after.bytes), described.bytes),
+        };
+        Self { rule, ..Self::new(site, plan) }
+    }
+}
+
+/// A limit that was changed through `/retention` stays, unless the fleet's is a new one or the description states it again.
+fn next_limit<T: PartialEq>(
+    present: Option<T>,
+    (before, after): (Option<T>, Option<T>),
+    described: Option<T>,
+) -> Option<T> {
+    let is_asked_for = after.is_some() && (after != before || after == described);
+    if present == before || is_asked_for { after } else { present }
 }
 
 impl Planned {

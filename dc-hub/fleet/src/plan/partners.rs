@@ -43,7 +43,7 @@ pub(super) fn plan(
         resolved: Settings { partner, ..stored.resolved },
         ..stored
     };
-    draft.set_site(&site, Target { rule: state.site_rule(&site.id), ..Target::new(&site, Some(plan)) });
+    draft.set_site(&site, Target::new(&site, Some(plan)));
     let mut planned = draft.finish(&format!("partner of {}: ", site.id))?;
     check(state, &mut planned, &BTreeSet::new())?;
     Ok(planned)

@@ -340,6 +340,31 @@ fn the_hub_s_retention_is_touched_only_where_the_fleet_states_it() {
 }
 
 #[test]
+fn a_later_change_of_the_hub_s_retention_stays_until_a_file_states_that_limit() {
+    let days = |days: u64| json!({ "hub_keep_days_max": days });
+    let site = |settings| json!({ "fleet": { "sites": [{ "id": "a", "settings": settings }] } });
+    let profile =
+        |name, settings| json!({ "fleet": { "profiles": [{ "name": name, "settings": settings }] } });
+    for first in [site(days(7)), profile("all", days(7))] {
+        for age in [Some(Limit::AtMost(90 * DAY)), None] {
+            let mut hub = Hub::default();
+            hub.join("a");
+            hub.apply(&first);
+            let rule = RetentionRule { age, bytes: None };
+            let changes = vec![RetentionChange { scope: RetentionScope::Site(id("a")), rule }];
+            hub.command(&ControlCommand::ChangeRetention { changes, by: "bob".into() }).unwrap();
+            for other in [site(json!({ "priority": 9 })), profile("other", json!({ "priority": 3 }))] {
+                hub.apply(&other);
+                assert_eq!(hub.state.site_rule(&id("a")), rule, "{first}, then {other}");
+                hub.check_export();
+            }
+            hub.apply(&first);
+            assert_eq!(hub.state.site_rule(&id("a")).age, Some(Limit::AtMost(7 * DAY)), "{first}");
+        }
+    }
+}
+
+#[test]
 fn only_a_shorter_retention_is_looked_at_and_a_day_ahead() {
     let mut hub = Hub::default();
     hub.join("a");
