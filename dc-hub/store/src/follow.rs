@@ -110,6 +110,12 @@ impl Store {
         }
     }
 
+    /// The waiting objects whose predecessors a listing hasn't found. Before the first one ends, all that are announced wait.
+    pub fn orphans(&self, site: &SiteId) -> usize {
+        let is_listed = self.site(site).following.lock().listed.is_some();
+        if is_listed { self.followed(site).waiting } else { 0 }
+    }
+
     /// When all index objects of the site were last listed, or all new ones. `None` if its index was never loaded.
     pub fn indexed_at(&self, site: &SiteId) -> Option<UnixMicros> {
         let listed = self.site(site).following.lock().listed;

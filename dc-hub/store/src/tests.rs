@@ -169,6 +169,22 @@ async fn a_listing_of_what_is_new_applies_the_uploads_of_a_clock_that_was_twice_
     assert_eq!(shared(&away), shared(&keeper));
 }
 
+#[tokio::test]
+async fn an_announced_object_is_an_orphan_only_if_a_listing_misses_its_predecessor() {
+    let hub = Hub::new().await;
+    let (keeper, new) = (hub.node("keeper").await, hub.node("new").await);
+    for segments in [0..3, 3..6] {
+        receive(&keeper, segments).await;
+        upload(&keeper).await;
+    }
+    let names = hub.names("index/").await;
+    new.follow_object(&site(), &names[1]).await.unwrap();
+    assert_eq!((new.followed(&site()).waiting, new.orphans(&site())), (1, 0));
+    fs::remove_file(hub.path(&names[0])).unwrap();
+    new.follow_site(&site(), Listing::Recent).await.unwrap();
+    assert_eq!(new.orphans(&site()), 1);
+}
+
 /// A new node for each order of the store's four index objects.
 async fn in_every_order(hub: &Hub) -> Vec<Store> {
     let (names, mut nodes) = (hub.names("index/").await, Vec::new());

@@ -59,8 +59,7 @@ impl Failure {
 impl Storage {
     pub fn progress(&self) -> Progress {
         let (archive, store, state) = (self.vault.archive(), self.store(), self.log.state());
-        let followed: Vec<_> =
-            store.iter().flat_map(|store| state.sites().keys().map(|site| store.followed(site))).collect();
+        let sites = || store.iter().flat_map(|store| state.sites().keys().map(move |site| (store, site)));
         let (totals, room_bytes) = (archive.store_totals(), archive.room_for_sites());
         let failure = self.failure();
         let (schedule, index) = (self.shared.schedule.lock(), self.shared.index.lock());
@@ -70,8 +69,8 @@ impl Storage {
             cached_bytes: totals.cached(),
             stored_until: schedule.stored_until(),
             indexed_at: index.at,
-            waiting_objects: followed.iter().map(|one| one.waiting).sum(),
-            unreadable_objects: followed.iter().map(|one| one.unreadable.len()).sum(),
+            waiting_objects: sites().map(|(store, site)| store.orphans(site)).sum(),
+            unreadable_objects: sites().map(|(store, site)| store.followed(site).unreadable.len()).sum(),
             failure,
             room_bytes,
             received_bytes_per_s: schedule.received_bytes_per_s(),
