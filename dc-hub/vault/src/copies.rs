@@ -8,7 +8,6 @@ use wire::entry::Entry;
 use wire::session::hub::{KnownSegment, VaultView};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
-use crate::quota::IncomingDataKind;
 use crate::vault::{Vault, VaultError, check_offered};
 
 /// Consecutive entries that another node sends.
@@ -65,7 +64,7 @@ impl Vault {
         ledger: &LedgerId,
         pruned: &PrunedEntries,
     ) -> Result<(), VaultError> {
-        self.admit(site, IncomingDataKind::Entries).await;
+        self.admit_entries(site).await;
         self.submit(|| ArchiveChange::Pruned {
             site: site.clone(),
             ledger: ledger.clone(),

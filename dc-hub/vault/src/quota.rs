@@ -74,6 +74,10 @@ impl IncomingBytes {
         self.0.lock().get(site).copied().unwrap_or(0)
     }
 
+    pub(crate) fn total(&self) -> u64 {
+        self.0.lock().values().sum()
+    }
+
     pub(crate) fn add(&self, site: &SiteId, bytes: u64) {
         *self.0.lock().entry(site.clone()).or_default() += bytes;
     }

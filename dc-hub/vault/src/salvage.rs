@@ -65,7 +65,8 @@ pub struct ConnectedSender<'a> {
     pub has_sent_entries: bool,
 }
 
-/// Saves an unfinished segment that has stopped growing although its sender is connected, unless an entry promises the rest.
+/// Saves an unfinished segment that has stopped growing although its sender is connected, unless an entry promises the rest
+/// and there is a chance of room for that.
 ///
 /// Returns whether parts may have left the journal. The sender must then be told, since it counts them as delivered. No entry
 /// of the sender may be stored meanwhile.
@@ -76,7 +77,7 @@ pub async fn salvage_stalled_segment(
 ) -> bool {
     let ConnectedSender { by, current, has_sent_entries } = sender;
     let salvage = async {
-        let fate = if is_gone(vault, tail) || vault.is_cut_short(tail) {
+        let fate = if is_gone(vault, tail) || vault.is_cut_short(tail) || vault.is_clogged() {
             TailFate::Enter { from: 0 }
         } else if !is_over(vault, by, current, tail) {
             if has_no_entry(vault, &tail.ledger, tail.segment) {

@@ -5,6 +5,7 @@
 
 mod metrics;
 mod rescue;
+mod room;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -28,6 +29,7 @@ use wire::signing::Signer;
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use self::rescue::RescuedSites;
+use self::room::{Admission, AdmittedBytes};
 use crate::finished::{PATIENCE_PER_SITE, forget_finished, held_parts};
 use crate::journal::{JournalError, JournaledSegment, NewJournalPart, SegmentJournal};
 use crate::quota::{self, IncomingBytes, IncomingDataKind, SitesOverQuota, SpaceUsage};
@@ -77,6 +79,7 @@ pub struct Vault {
     pub(crate) moving_to_journal: Arc<Semaphore>,
     pub(crate) being_written: Arc<Mutex<SegmentLocks>>,
     pub(crate) incoming: Arc<IncomingBytes>,
+    admitted: Arc<AdmittedBytes>,
     /// Recovered segments that don't match the parts under their old names.
     pub(crate) unlike_recovered: Arc<Mutex<BTreeSet<(LedgerId, SegmentNumber)>>>,
     /// Bytes that each site may use.
@@ -127,6 +130,7 @@ impl Vault {
             file_threads: Arc::new(Semaphore::new(FILE_THREADS_PER_DISK * (1 + places.len()))),
             moving_to_journal: Arc::new(Semaphore::new(MOVED_AT_ONCE)),
             incoming: Arc::default(),
+            admitted: Arc::default(),
             being_written: Arc::default(),
             unlike_recovered: Arc::default(),
             quota: Arc::default(),
@@ -154,25 +158,29 @@ impl Vault {
     }
 
     /// Waits until the site is within its quota.
-    pub(crate) async fn admit(&self, site: &SiteId, incoming: IncomingDataKind) {
+    pub(crate) async fn admit_entries(&self, site: &SiteId) {
+        while self.is_over_quota(site, IncomingDataKind::Entries) {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Likewise, and until there is room for the part. Keep the result until the part is written.
+    pub(crate) async fn admit_part(&self, part: &NewJournalPart) -> Admission<'_> {
         loop {
-            let why = quota::rejection_reason(self.quota(), &self.space(site), incoming);
-            let refused = why.is_some();
-            self.over_quota.update(site, why);
-            if !refused && (incoming == IncomingDataKind::Entries || self.leaves_room_for_standbys()) {
-                return;
+            if !self.is_over_quota(&part.site, IncomingDataKind::Media)
+                && let Some(admission) = self.admitted.add(part.data.len() as u64, self.room_for_parts())
+            {
+                return admission;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// While the object store takes nothing, the disks fill. Sites keep their footage then, but a standby has no other place.
-    fn leaves_room_for_standbys(&self) -> bool {
-        if !self.archive.has_store() {
-            return true;
-        }
-        let free = self.archive.disks().recent_free_bytes();
-        free >= self.archive.standby_room(free)
+    fn is_over_quota(&self, site: &SiteId, incoming: IncomingDataKind) -> bool {
+        let why = quota::rejection_reason(self.quota(), &self.space(site), incoming);
+        let is_over = why.is_some();
+        self.over_quota.update(site, why);
+        is_over
     }
 
     fn space(&self, site: &SiteId) -> SpaceUsage {
@@ -350,7 +358,7 @@ impl Vault {
         entries: Vec<Entry>,
         receipts: &[proto::Receipt],
     ) -> Result<(), VaultError> {
-        self.admit(site, IncomingDataKind::Entries).await;
+        self.admit_entries(site).await;
         let alone = self.lock_rescue(site).await;
         let wanted = if alone.is_some() { placed(ledger, first, &entries) } else { Vec::new() };
         let entries = || VaultChange::Entries {
@@ -427,13 +435,13 @@ impl Vault {
 
     /// Stores a part durably in the journal.
     pub async fn store_part(&self, part: &NewJournalPart) -> Result<(), VaultError> {
-        self.admit(&part.site, IncomingDataKind::Media).await;
+        let _admission = self.admit_part(part).await;
         self.append_admitted(part, false).await
     }
 
     /// Likewise for a live part, which waits a moment to share its sync with those of other cameras.
     pub async fn store_live_part(&self, part: &NewJournalPart) -> Result<(), VaultError> {
-        self.admit(&part.site, IncomingDataKind::Media).await;
+        let _admission = self.admit_part(part).await;
         self.append_admitted(part, true).await
     }
 

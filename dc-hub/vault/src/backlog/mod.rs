@@ -17,7 +17,6 @@ use tokio::task::JoinSet;
 use wire::{LedgerId, SegmentNumber};
 
 use crate::journal::NewJournalPart;
-use crate::quota::IncomingDataKind;
 use crate::vault::{Vault, VaultError};
 use file::IncomingFile;
 
@@ -73,7 +72,7 @@ impl Backlog {
         if self.vault.journal().contains(&part.ledger, part.segment) {
             return false;
         }
-        self.vault.admit(&part.site, IncomingDataKind::Media).await;
+        let _admission = self.vault.admit_part(part).await;
         let name = (part.ledger.clone(), part.segment);
         let known = self.arriving.lock().get(&name).cloned();
         let queue = match known {

@@ -215,6 +215,10 @@ impl Index {
         parts.map(|kept| u64::from(kept.place.length)).sum()
     }
 
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes.values().sum()
+    }
+
     pub(super) fn site_bytes(&self, site: &SiteId) -> u64 {
         self.bytes.get(site).copied().unwrap_or(0)
     }

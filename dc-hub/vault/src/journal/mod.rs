@@ -228,6 +228,11 @@ impl SegmentJournal {
         self.inner.index.read().len()
     }
 
+    /// Bytes kept for all sites.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.inner.index.read().bytes()
+    }
+
     /// Bytes kept for a site.
     pub fn site_bytes(&self, site: &SiteId) -> u64 {
         self.inner.index.read().site_bytes(site)

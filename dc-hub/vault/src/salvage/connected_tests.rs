@@ -48,6 +48,21 @@ async fn a_stalled_segment_is_salvaged_unless_its_entry_promises_the_rest() {
 }
 
 #[tokio::test]
+async fn a_stalled_segment_is_salvaged_if_the_journal_leaves_no_room_for_its_rest() {
+    let dir = tempfile::tempdir().unwrap();
+    let vault = open(&dir);
+    vault.archive().submit(archive::VaultChange::BeginStore).await.unwrap();
+    enter_segment(&vault, 0).await;
+    for part in &parts(0)[..3] {
+        vault.store_part(part).await.unwrap();
+    }
+    assert!(!salvage(&vault, 0, 1, true).await);
+    vault.archive().set_cache_limits(archive::CacheLimits { bytes_max: None, standby_room: Some(u64::MAX) });
+    assert!(salvage(&vault, 0, 1, true).await);
+    assert_eq!((salvaged(&vault), vault.journal().open_segments()), (vec![2], 0));
+}
+
+#[tokio::test]
 async fn a_stalled_segment_of_an_earlier_run_waits_for_the_entries_that_may_claim_it() {
     let dir = tempfile::tempdir().unwrap();
     let vault = open(&dir);

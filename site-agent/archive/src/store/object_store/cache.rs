@@ -43,6 +43,11 @@ impl ArchiveReader {
         self.cache_limits().standby_room.unwrap_or(share)
     }
 
+    /// The free bytes that writers can use.
+    pub fn free_for_writers(&self) -> u64 {
+        self.disks().recent_free_bytes().saturating_sub(WRITERS_LEAVE_BYTES)
+    }
+
     /// What sites can still send while nothing is uploaded.
     pub fn room_for_sites(&self) -> u64 {
         let free = self.disks().recent_free_bytes();

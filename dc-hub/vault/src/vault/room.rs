@@ -1,0 +1,78 @@
+//! How much more a vault with an object store takes from sites.
+//!
+//! Only complete segments are uploaded and evicted, and a segment needs room twice while it leaves the journal. So parts that
+//! filled the disk would keep it full for ever.
+
+use parking_lot::Mutex;
+
+use super::Vault;
+
+/// It is less than the free space at which a disk evicts, so cached footage never keeps a site waiting.
+const WORKING_ROOM_MAX: u64 = 1 << 30;
+/// One part of so many of the journal can become segments at a time.
+const WORKING_PART: u64 = 8;
+
+impl Vault {
+    /// While the store takes nothing, the disks fill. Sites keep their footage then, but a standby has no other place.
+    pub(super) fn room_for_parts(&self) -> u64 {
+        if !self.archive.has_store() {
+            return u64::MAX;
+        }
+        let free = self.archive.disks().recent_free_bytes();
+        let room = free.saturating_sub(self.archive.standby_room(free));
+        // Adding up all sites for each part would be a waste while there is plenty.
+        if room > 2 * WORKING_ROOM_MAX {
+            return room - WORKING_ROOM_MAX;
+        }
+        // A file of backlog that stalls is copied into the journal.
+        let working = self.incoming.total().saturating_add(self.journal.bytes() / WORKING_PART);
+        room.min(self.archive.free_for_writers().saturating_sub(working.min(WORKING_ROOM_MAX)))
+    }
+
+    /// Whether unfinished segments take most of the room, and leave none for the parts that would complete them.
+    pub(crate) fn is_clogged(&self) -> bool {
+        self.room_for_parts() == 0 && self.journal.bytes() > self.archive.store_totals().local()
+    }
+}
+
+/// Bytes of the parts that were admitted, and that the disk's free space doesn't show yet.
+#[derive(Debug, Default)]
+pub(super) struct AdmittedBytes(Mutex<u64>);
+
+/// A part counts as admitted until this is dropped.
+pub(crate) struct Admission<'a> {
+    of: &'a AdmittedBytes,
+    bytes: u64,
+}
+
+impl AdmittedBytes {
+    /// The last part may exceed the room, so that a large one doesn't wait for ever behind small ones.
+    pub(super) fn add(&self, bytes: u64, room: u64) -> Option<Admission<'_>> {
+        let mut admitted = self.0.lock();
+        (*admitted < room).then(|| {
+            *admitted += bytes;
+            Admission { of: self, bytes }
+        })
+    }
+}
+
+impl Drop for Admission<'_> {
+    fn drop(&mut self) {
+        *self.of.0.lock() -= self.bytes;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_that_are_on_their_way_to_the_disk_take_room() {
+        let admitted = AdmittedBytes::default();
+        assert!(admitted.add(1, 0).is_none());
+        let (first, second) = (admitted.add(6, 10), admitted.add(6, 10));
+        assert!(first.is_some() && second.is_some() && admitted.add(1, 10).is_none());
+        drop(first);
+        assert!(admitted.add(1, 10).is_some());
+    }
+}
