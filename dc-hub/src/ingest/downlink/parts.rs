@@ -101,7 +101,9 @@ async fn receive(
     };
     let Some(ArrivedPart { reader, message, memory }) = arrived? else { return Ok(None) };
     let Some(part) = check(peer, message, memory).await? else { return Ok(Some((reader, None))) };
-    if !part.live && write_to_file(peer, backlog, &part.tail).await {
+    if part.live {
+        leave_unread(peer, peer.downlink.vault.await_room_for_live(&part.tail)).await;
+    } else if leave_unread(peer, backlog.take(&part.tail)).await {
         note_received(peer, &part.tail);
         return Ok(Some((reader, None)));
     }
@@ -135,14 +137,14 @@ async fn read_part(
     Ok(message.map(|message| ArrivedPart { reader, message, memory }))
 }
 
-/// The stream isn't read meanwhile, so backlog that waits for slow disks leaves memory for live parts.
-async fn write_to_file(peer: &SiteConnection, backlog: &Backlog, part: &NewJournalPart) -> bool {
-    let mut taking = pin!(backlog.take(part));
-    if let Ok(is_taken) = tokio::time::timeout(UNREAD_MAX, &mut taking).await {
-        return is_taken;
+/// The stream isn't read meanwhile, so a part that waits for a slow or full disk leaves memory for the other streams.
+async fn leave_unread<T>(peer: &SiteConnection, wait: impl Future<Output = T>) -> T {
+    let mut wait = pin!(wait);
+    if let Ok(outcome) = tokio::time::timeout(UNREAD_MAX, &mut wait).await {
+        return outcome;
     }
     let _held = peer.window.extend();
-    taking.await
+    wait.await
 }
 
 async fn reserve(peer: &SiteConnection, bytes: usize) -> anyhow::Result<Reservation> {

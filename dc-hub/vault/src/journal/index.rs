@@ -29,11 +29,14 @@ pub(super) struct FileContent {
     records: u64,
     /// With their heads.
     pub(super) needed_bytes: u64,
+    /// Also of the records that were forgotten since the file was written or replayed.
+    taken_bytes: u64,
 }
 
 impl FileContent {
     fn add(&mut self, place: PayloadLocation) {
         self.records += 1;
+        self.taken_bytes += HEAD_BYTES as u64 + u64::from(place.length);
         self.needed_bytes += HEAD_BYTES as u64 + u64::from(place.length);
     }
 
@@ -215,8 +218,9 @@ impl Index {
         parts.map(|kept| u64::from(kept.place.length)).sum()
     }
 
-    pub(super) fn bytes(&self) -> u64 {
-        self.bytes.values().sum()
+    pub(super) fn file_bytes(&self) -> u64 {
+        let files = self.used.values().filter(|content| content.records > 0);
+        files.map(|content| content.taken_bytes).sum()
     }
 
     pub(super) fn site_bytes(&self, site: &SiteId) -> u64 {

@@ -228,9 +228,9 @@ impl SegmentJournal {
         self.inner.index.read().len()
     }
 
-    /// Bytes kept for all sites.
-    pub(crate) fn bytes(&self) -> u64 {
-        self.inner.index.read().bytes()
+    /// The size of the files that are in use. One part keeps a whole file.
+    pub(crate) fn file_bytes(&self) -> u64 {
+        self.inner.index.read().file_bytes()
     }
 
     /// Bytes kept for a site.

@@ -5,10 +5,11 @@
 
 use parking_lot::Mutex;
 
-use super::Vault;
+use super::{POLL_INTERVAL, Vault};
+use crate::journal::NewJournalPart;
 
-/// It is less than the free space at which a disk evicts, so cached footage never keeps a site waiting.
-const WORKING_ROOM_MAX: u64 = 1 << 30;
+/// Twice this is less than the free space at which a disk evicts, so cached footage never keeps a site waiting.
+const WORKING_ROOM_MAX: u64 = 512 << 20;
 /// One part of so many of the journal can become segments at a time.
 const WORKING_PART: u64 = 8;
 
@@ -20,18 +21,27 @@ impl Vault {
         }
         let free = self.archive.disks().recent_free_bytes();
         let room = free.saturating_sub(self.archive.standby_room(free));
-        // Adding up all sites for each part would be a waste while there is plenty.
-        if room > 2 * WORKING_ROOM_MAX {
+        // Adding up all sites and files for each part would be a waste while there is plenty.
+        if room > 3 * WORKING_ROOM_MAX {
             return room - WORKING_ROOM_MAX;
         }
         // A file of backlog that stalls is copied into the journal.
-        let working = self.incoming.total().saturating_add(self.journal.bytes() / WORKING_PART);
+        let working = self.incoming.total().saturating_add(self.journal.file_bytes() / WORKING_PART);
         room.min(self.archive.free_for_writers().saturating_sub(working.min(WORKING_ROOM_MAX)))
+    }
+
+    /// A live segment begins only while the journal could double. The rest of the room is for completing segments, and for
+    /// backlog, which needs no journal. Otherwise live parts would take all room that comes free, and complete nothing.
+    pub async fn await_room_for_live(&self, part: &NewJournalPart) {
+        let may_begin = |room| room > WORKING_ROOM_MAX || room > self.journal.file_bytes();
+        while !may_begin(self.room_for_parts()) && !self.journal.contains(&part.ledger, part.segment) {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Whether unfinished segments take most of the room, and leave none for the parts that would complete them.
     pub(crate) fn is_clogged(&self) -> bool {
-        self.room_for_parts() == 0 && self.journal.bytes() > self.archive.store_totals().local()
+        self.room_for_parts() == 0 && self.journal.file_bytes() > self.archive.store_totals().local()
     }
 }
 
@@ -64,7 +74,28 @@ impl Drop for Admission<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    use archive::{CacheLimits, VaultChange};
+
     use super::*;
+    use crate::fixtures::parts;
+
+    #[tokio::test]
+    async fn without_room_a_live_segment_goes_on_but_none_begins() {
+        let dir = tempfile::tempdir().unwrap();
+        let vault = Vault::open(dir.path(), 1 << 20).unwrap();
+        vault.archive().submit(VaultChange::BeginStore).await.unwrap();
+        vault.store_live_part(&parts(0)[0]).await.unwrap();
+        let passes = |part| {
+            pin!(vault.await_room_for_live(part)).poll(&mut Context::from_waker(Waker::noop())).is_ready()
+        };
+        let (begun, next) = (parts(0), parts(1));
+        assert!(passes(&next[0]));
+        vault.archive().set_cache_limits(CacheLimits { bytes_max: None, standby_room: Some(u64::MAX) });
+        assert!(passes(&begun[1]) && !passes(&next[0]));
+    }
 
     #[test]
     fn parts_that_are_on_their_way_to_the_disk_take_room() {
