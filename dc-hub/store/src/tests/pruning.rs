@@ -94,18 +94,38 @@ async fn a_node_promises_no_stored_footage_until_it_has_read_whether_that_has_ex
     upload(&keeper).await;
     let with_packs = hub.names("index/").await.remove(0);
     expire(&keeper, 0..1).await;
-    let recorded = || {
-        let range = (UnixMicros(0), UnixMicros(1_000_000_000));
-        let context = TimelineContext { now: range.1, ..TimelineContext::default() };
-        let found =
-            timeline(new.archive(), &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context);
-        found.unwrap().spans.iter().filter(|span| matches!(span.what, SpanKind::Recorded { .. })).count()
-    };
     new.archive().set_store_unread(true);
     new.follow_object(&site(), &with_packs).await.unwrap();
-    assert_eq!((record(&new).stored().len(), recorded()), (2, 0));
+    assert_eq!((record(&new).stored().len(), count_recorded(&new)), (2, 0));
     follow(&new).await;
-    assert_eq!(recorded(), 1);
+    assert_eq!(count_recorded(&new), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nor_does_it_promise_footage_whose_expiry_it_reads_during_the_question() {
+    let hub = Hub::new().await;
+    let (keeper, new) = (hub.node("keeper").await, hub.node("new").await);
+    for seq in 0..40 {
+        super::receive(&keeper, seq..seq + 1).await;
+        upload(&keeper).await;
+        expire(&keeper, seq..seq + 1).await;
+    }
+    new.archive().set_store_unread(true);
+    let following = tokio::spawn({
+        let new = new.clone();
+        async move { follow(&new).await }
+    });
+    while !following.is_finished() {
+        assert_eq!(count_recorded(&new), 0);
+    }
+    following.await.unwrap();
+}
+
+fn count_recorded(node: &Store) -> usize {
+    let range = (UnixMicros(0), UnixMicros(1_000_000_000));
+    let context = TimelineContext { now: range.1, ..TimelineContext::default() };
+    let found = timeline(node.archive(), &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context);
+    found.unwrap().spans.iter().filter(|span| matches!(span.what, SpanKind::Recorded { .. })).count()
 }
 
 /// A keeper that has recorded for some days, of which most have expired and are pruned.

@@ -193,10 +193,13 @@ impl StreamFacts {
         let doubted = archive.doubted_footage((site, stream)).into_iter();
         facts.doubted = doubted.filter(|one| one.concerns(*range)).take(DOUBTED_MAX).collect();
         if !has_read_index {
-            let is_stored = |ledger: &LedgerId, seq| {
-                archive.ledger(ledger).is_some_and(|record| record.stored().contains(seq))
+            // Its expiry may have been applied since it was read above.
+            let was_stored = |one: &RecordedSegment| {
+                archive.ledger(&one.ledger).is_some_and(|record| {
+                    record.stored().contains(one.seq.0) || (one.held && record.expired().contains(one.seq.0))
+                })
             };
-            facts.recordings.retain(|one| !is_stored(&one.ledger, one.seq.0));
+            facts.recordings.retain(|one| !was_stored(one));
         }
         facts.tails.extend(open.into_iter().map(|tail| UnfinishedSegment {
             ledger: tail.ledger,
