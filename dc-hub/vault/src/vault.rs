@@ -7,7 +7,7 @@ mod metrics;
 mod rescue;
 mod room;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,10 +29,10 @@ use wire::signing::Signer;
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use self::rescue::RescuedSites;
-use self::room::{Admission, AdmittedBytes};
+use self::room::AdmittedBytes;
 use crate::finished::{PATIENCE_PER_SITE, forget_finished, held_parts};
 use crate::journal::{JournalError, JournaledSegment, NewJournalPart, SegmentJournal};
-use crate::quota::{self, IncomingBytes, IncomingDataKind, SitesOverQuota, SpaceUsage};
+use crate::quota::{IncomingBytes, SitesOverQuota};
 use crate::segment_locks::SegmentLocks;
 
 /// How often to check whether a full disk has room again.
@@ -136,59 +136,6 @@ impl Vault {
             quota: Arc::default(),
             over_quota: Arc::default(),
         })
-    }
-
-    /// Sets the quota of each site. `None` means no fixed quota, see [`quota::rejection_reason`].
-    pub fn set_site_quota(&self, quota: Option<u64>) {
-        *self.quota.lock() = quota;
-    }
-
-    fn quota(&self) -> Option<u64> {
-        *self.quota.lock()
-    }
-
-    /// Sites that are over their quota, with the reasons.
-    pub fn over_quota(&self) -> BTreeMap<SiteId, String> {
-        // Otherwise nobody would notice that there is room again for a site that has disconnected.
-        for site in self.over_quota.snapshot().into_keys() {
-            let why = quota::rejection_reason(self.quota(), &self.space(&site), IncomingDataKind::Media);
-            self.over_quota.update(&site, why);
-        }
-        self.over_quota.snapshot()
-    }
-
-    /// Waits until the site is within its quota.
-    pub(crate) async fn admit_entries(&self, site: &SiteId) {
-        while self.is_over_quota(site, IncomingDataKind::Entries) {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    }
-
-    /// Likewise, and until there is room for the part. Keep the result until the part is written.
-    pub(crate) async fn admit_part(&self, part: &NewJournalPart) -> Admission<'_> {
-        loop {
-            if !self.is_over_quota(&part.site, IncomingDataKind::Media)
-                && let Some(admission) = self.admitted.add(part.data.len() as u64, self.room_for_parts())
-            {
-                return admission;
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    }
-
-    fn is_over_quota(&self, site: &SiteId, incoming: IncomingDataKind) -> bool {
-        let why = quota::rejection_reason(self.quota(), &self.space(site), incoming);
-        let is_over = why.is_some();
-        self.over_quota.update(site, why);
-        is_over
-    }
-
-    fn space(&self, site: &SiteId) -> SpaceUsage {
-        let (all, sites) = self.archive.used_by_sites();
-        // An object store has no end that could be known, so only a fixed quota applies.
-        let free = if self.archive.has_store() { u64::MAX } else { self.archive.disks().recent_free_bytes() };
-        let used = self.archive.used_by(site).saturating_add(self.unfinished_bytes(site));
-        SpaceUsage { site: used, all, sites, free }
     }
 
     /// Bytes of a site's segments that aren't in the archive yet.

@@ -60,7 +60,7 @@ impl Storage {
     pub fn progress(&self) -> Progress {
         let (archive, store, state) = (self.vault.archive(), self.store(), self.log.state());
         let sites = || store.iter().flat_map(|store| state.sites().keys().map(move |site| (store, site)));
-        let (totals, room_bytes) = (archive.store_totals(), archive.room_for_sites());
+        let (totals, room_bytes) = (archive.store_totals(), self.vault.room_for_sites());
         let failure = self.failure();
         let (schedule, index) = (self.shared.schedule.lock(), self.shared.index.lock());
         Progress {
