@@ -26,18 +26,19 @@ if [ ! -d "$folder" ]; then
     }
     echo "building release $release once into the cache; about ten minutes on two cores" >&2
     work=$cache/release-build
-    rm -rf "$work"
+    # The target folder stays, since releases share most libraries. With new times, cargo compiles all of the release's own code.
+    rm -rf "$work/source" "$work/programs"
     mkdir -p "$work/source" "$work/programs"
-    git -C "$root" archive "$release" | tar -x -C "$work/source"
+    git -C "$root" archive "$release" | tar --extract --touch --directory "$work/source"
     (
         cd "$work/source"
         . ops/env.sh
         ops/ui.sh
-        cargo build --locked --workspace --target-dir "$work/target" "${programs[@]/#/--bin=}"
+        CARGO_INCREMENTAL=0 cargo build --locked --workspace --target-dir "$work/target" "${programs[@]/#/--bin=}"
     ) >&2
     mv "${programs[@]/#/$work/target/debug/}" "$work/programs"
     # A rename, so that a build that is cut short leaves no half release.
     mv "$work/programs" "$folder"
-    rm -rf "$work"
+    rm -rf "$work/source"
 fi
 echo "$folder"
