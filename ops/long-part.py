@@ -26,6 +26,7 @@ NEEDS = {
     "4acab18f": r"4acab18f|::cases_work_during_an_update|e2e::updates::carrying::",
     "d11159c3": r"d11159c3",
     "release": r" release::|e2e::long::(arm64|containers)::",
+    "optimised": r"e2e::long::fleet::",
     "analytics": r"e2e::long::real_footage::",
 }
 

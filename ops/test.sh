@@ -67,6 +67,7 @@ ops/test-servers.sh --garage
 for need in "${needs[@]}"; do
     case $need in
         release) ops/release.sh --for-tests --arm64 >/dev/null ;;
+        optimised) ops/optimised.sh >/dev/null ;;
         analytics) ops/test-analytics.sh ;;
         *) ops/release-cache.sh "$need" >/dev/null ;;
     esac

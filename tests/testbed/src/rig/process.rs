@@ -187,12 +187,28 @@ pub mod programs {
                 Self::Third => "4acab18f",
                 Self::Fourth => "d11159c3",
             };
-            let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/release-cache.sh"));
-            let built =
-                script.arg(commit).stderr(Stdio::inherit()).output().context("start ops/release-cache.sh")?;
-            ensure!(built.status.success(), "ops/release-cache.sh failed");
-            Ok(String::from_utf8(built.stdout)?.trim_end().into())
+            built_by("ops/release-cache.sh", &[commit])
         }
+    }
+
+    /// The folder with an optimised hub and site agent of this source. They are built if they are out of date.
+    pub fn optimised() -> anyhow::Result<PathBuf> {
+        built_by("ops/optimised.sh", &[])
+    }
+
+    fn built_by(script: &str, arguments: &[&str]) -> anyhow::Result<PathBuf> {
+        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(script));
+        command.args(arguments).stderr(Stdio::inherit());
+        // These describe the test's package. Build scripts watch them, so cargo would compile the libraries again.
+        let is_of_package =
+            |name: &String| ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|of| name.starts_with(of));
+        for name in std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()).filter(is_of_package)
+        {
+            command.env_remove(name);
+        }
+        let built = command.output().with_context(|| format!("start {script}"))?;
+        ensure!(built.status.success(), "{script} failed");
+        Ok(String::from_utf8(built.stdout)?.trim_end().into())
     }
 
     /// A daemon with a configuration.

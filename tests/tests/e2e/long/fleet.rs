@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{Cluster, Layout, play_with};
+use holdfast_tests::cluster::{Cluster, Layout, play_in};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
-use testbed::rig::{Daemon, wait_until};
+use testbed::rig::{Daemon, programs, wait_until};
 use wire::clock::wall;
 
 const NODES: u8 = 7;
@@ -19,7 +19,12 @@ const TAKEOVER: Duration = Duration::from_secs(45);
 #[test]
 #[ignore = "long"]
 fn every_camera_is_recorded_again_after_two_nodes_and_ten_recorders_die() {
-    play_with(Layout { hubs: NODES, sites: SITES, one_camera: true, ..Layout::default() }, |cluster| {
+    // Unoptimised, these 47 daemons need more than two cores of 2 GHz while nothing happens.
+    let optimised = programs::optimised().unwrap();
+    let cluster =
+        Cluster::new(Layout { hubs: NODES, sites: SITES, one_camera: true, ..Layout::default() }).unwrap();
+    cluster.daemons().for_each(|daemon| daemon.install(Some(&optimised)));
+    play_in(cluster, |cluster| {
         let all = 0..cluster.sites.len();
         let keepers = all.clone().map(|site| cluster.keeper(site)).collect::<anyhow::Result<Vec<_>>>()?;
         let kept: Vec<_> =
