@@ -51,6 +51,11 @@ pub(super) fn late_status(document: &str) -> Option<u16> {
     })
 }
 
+/// Whether a refusal only says that the server is still starting.
+pub(super) fn is_starting(body: &str) -> bool {
+    Answer::with_status(503, body).code.ends_with("NotInitialized")
+}
+
 /// Text from the store, fit for one line of a log.
 pub(super) fn shown(text: &str) -> String {
     text.chars().take(300).map(|character| if character.is_control() { ' ' } else { character }).collect()

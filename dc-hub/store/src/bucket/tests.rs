@@ -155,6 +155,18 @@ async fn a_long_pause_for_writes_holds_back_other_writes_and_no_reads() {
 }
 
 #[tokio::test]
+async fn a_server_that_is_starting_is_asked_again_sooner_than_it_says() {
+    let dir = tempfile::tempdir().unwrap();
+    let answers = vec![
+        answer(503, "retry-after: 60\r\n", &error("XMinioServerNotInitialized")),
+        answer(200, "etag: \"1\"\r\n", ""),
+    ];
+    let (bucket, heads) = bucket_that_answers(dir.path(), answers);
+    bucket.put("a", Bytes::new()).await.unwrap();
+    assert_eq!(heads.try_iter().count(), 2);
+}
+
+#[tokio::test]
 async fn an_error_after_the_status_200_is_repeated_and_never_taken_for_an_empty_listing() {
     let dir = tempfile::tempdir().unwrap();
     let late = |code| answer(200, "", &format!("\n \n{}", error(code)));

@@ -122,6 +122,8 @@ impl Transport {
         }
         let header = |name| head.headers.get(name)?.to_str().ok();
         let asked = header(RETRY_AFTER).and_then(|text| asked_wait(text, header(DATE), wire::clock::wall()));
+        // MinIO asks for a minute while it starts, which takes it a moment.
+        let asked = asked.filter(|_| !failure::is_starting(&text));
         let status = head.status.as_u16();
         match Setback::of(status, asked) {
             Some(setback) => Err((GaveUp::Refused { status, body: text.into_owned() }, Some(setback))),
