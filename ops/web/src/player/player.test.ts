@@ -4,9 +4,9 @@ import { LiveConnection } from './live-connection';
 import { LiveEdge } from './live-edge';
 import { StallWatch } from './stall-watch';
 import { neighbourFrame } from './common/frames';
-import { correct } from './common/steer';
+import { correct, SPEEDS } from './common/steer';
 import { expandG711 } from './live-sound';
-import { locate, stepFrame } from './sync';
+import { locate, restingPosition, stepFrame } from './sync';
 
 describe('live edge', () => {
   /** Plays a minute of pieces. Returns the delay at the end, and for how long the picture stood in the second half. */
@@ -83,6 +83,19 @@ describe('following the playhead', () => {
         expect(frames.findLastIndex((start) => start <= positionS)).toBe(index);
       }
     }
+  });
+
+  test('a paused video shows the frame of the playhead, also in WebKitGTK, and plays on without a seek', () => {
+    const frames = [0, 0.1, 0.2, 0.304, 0.45, 0.62, 0.7, 0.8, 0.86, 1, 1.1, 1.2, 1.3, 3.9];
+    const framesOf = ({ start }: { start: number }) => (start ? undefined : frames);
+    for (let wantedS = 0.0005; wantedS < 4; wantedS += 0.001) {
+      const positionS = restingPosition(segments, framesOf, wantedS);
+      const index = frames.findLastIndex((start) => start <= wantedS);
+      expect(frames.findLastIndex((start) => start <= positionS)).toBe(index);
+      if (wantedS < 1.5) expect(frames.findIndex((start) => positionS < start + 0.1)).toBe(index);
+      expect(correct(wantedS - positionS, SPEEDS[0], true)).not.toBe('seek');
+    }
+    expect(restingPosition(segments, framesOf, 4.1)).toBe(4.1);
   });
 
   test('Safari keeps its rate, and seeks instead', () => {

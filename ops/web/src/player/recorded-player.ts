@@ -1,5 +1,5 @@
 import type Hls from 'hls.js';
-import type { ErrorData, LevelDetails } from 'hls.js';
+import type { ErrorData, Fragment, LevelDetails } from 'hls.js';
 import { isOtherSource, type OtherSource } from '../lib/bar';
 import { href } from '../lib/links';
 import { inQuery, MINUTE, SECOND } from '../lib/time';
@@ -7,7 +7,7 @@ import { framesOfFragments } from './common/frames';
 import { steer } from './common/steer';
 import { refusalOf } from './refusal';
 import { StallWatch } from './stall-watch';
-import { beforeDropped, endMs, locate, stepFrame, timeAt } from './sync';
+import { beforeDropped, endMs, locate, restingPosition, stepFrame, timeAt } from './sync';
 
 export type PictureState = 'loading' | 'site' | OtherSource | 'absent' | 'failed' | 'undecodable';
 
@@ -34,6 +34,7 @@ export class RecordedPlayer {
   #retryMs = RETRY_FAILED_MS;
   /** Where the frames of each loaded segment begin, by its number. */
   #frames = new Map<number | string, number[]>();
+  #framesOf = ({ sn }: Fragment): number[] | undefined => this.#frames.get(sn);
   #isBackwards = false;
 
   constructor(
@@ -58,7 +59,7 @@ export class RecordedPlayer {
 
   /** The time of the next frame in a direction, if the playlist has one. */
   step(atUs: number, direction: 1 | -1): number | undefined {
-    return this.#playlist && stepFrame(this.#playlist.fragments, ({ sn }) => this.#frames.get(sn), atUs, direction);
+    return this.#playlist && stepFrame(this.#playlist.fragments, this.#framesOf, atUs, direction);
   }
 
   /** When the picture on the screen was recorded. While playing, that is a little off the playhead. */
@@ -95,8 +96,11 @@ export class RecordedPlayer {
     }
     if (!this.#hls?.loadingEnabled) this.#hls?.startLoad(place.positionS);
     const heldS = beforeDropped(this.#playlist.fragments, this.video.buffered, place.positionS);
+    const positionS = speed
+      ? place.positionS
+      : restingPosition(this.#playlist.fragments, this.#framesOf, place.positionS);
     if (heldS !== undefined) steer(this.video, heldS, 0);
-    else if (!steer(this.video, place.positionS, speed)) return 'loading';
+    else if (!steer(this.video, positionS, speed)) return 'loading';
     return place.source;
   }
 

@@ -1,7 +1,7 @@
 // Between times of day and positions in a playlist.
 
 import { isOtherSource, type OtherSource } from '../lib/bar';
-import { neighbourFrame } from './common/frames';
+import { insideFrame, neighbourFrame } from './common/frames';
 
 /** A segment of a playlist, with the names that hls.js uses. */
 export interface Segment {
@@ -60,10 +60,27 @@ export function timeAt(segments: Segment[], positionS: number): number {
   return Math.round((segment.programDateTime! + share * (endMs(segment) - segment.programDateTime!)) * 1000);
 }
 
-/** The time of the frame before or after the one at `atUs`, also beyond a gap. `framesOf` knows those of loaded segments. */
+/** Where the frames of a segment begin, if it is loaded. */
+type FramesOf<S> = (segment: S) => number[] | undefined;
+
+/** The frames of a segment and of its neighbours. There are none until that segment is loaded. */
+function framesAround<S extends Segment>(segments: S[], framesOf: FramesOf<S>, index: number): number[] {
+  if (index < 0 || !framesOf(segments[index])) return [];
+  const near = segments.slice(Math.max(0, index - 1), index + 2).map((segment) => framesOf(segment) ?? []);
+  // Where two segments overlap, the later one is shown.
+  return near.flatMap((own, index) => own.filter((start) => start < (near[index + 1]?.[0] ?? Infinity) - 0.001));
+}
+
+/** Where a video stands still to show the frame of a position. */
+export function restingPosition<S extends Segment>(segments: S[], framesOf: FramesOf<S>, positionS: number): number {
+  const index = segments.findLastIndex(({ start }) => start <= positionS);
+  return insideFrame(framesAround(segments, framesOf, index), positionS);
+}
+
+/** The time of the frame before or after the one at `atUs`, also beyond a gap. */
 export function stepFrame<S extends Segment>(
   segments: S[],
-  framesOf: (segment: S) => number[] | undefined,
+  framesOf: FramesOf<S>,
   atUs: number,
   direction: 1 | -1,
 ): number | undefined {
@@ -71,12 +88,7 @@ export function stepFrame<S extends Segment>(
     locate(segments, atUs),
     segments.findLastIndex(({ programDateTime }) => programDateTime! * 1000 <= atUs),
   ];
-  const near = segments.slice(Math.max(0, index - 1), index + 2).map((segment) => framesOf(segment) ?? []);
-  // Where two segments overlap, the later one is shown.
-  const frames = near.flatMap((own, index) =>
-    own.filter((start) => start < (near[index + 1]?.[0] ?? Infinity) - 0.001),
-  );
-  const positionS = place && framesOf(segments[index]) ? neighbourFrame(frames, place.positionS, direction) : undefined;
+  const positionS = place && neighbourFrame(framesAround(segments, framesOf, index), place.positionS, direction);
   if (positionS !== undefined) return timeAt(segments, positionS);
   const next = segments[place || direction > 0 ? index + direction : index] as S | undefined;
   return next && timeAt([next], next.start + (direction > 0 ? INSIDE_FRAME_S : next.duration - INSIDE_FRAME_S));

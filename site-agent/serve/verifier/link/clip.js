@@ -121,6 +121,8 @@ const times = JSON.parse(this.figure.dataset.times);
     if (Math.abs(speed) > DECODED_SPEED_MAX) {
       void this.loadIndex();
       positionS = (this.index?.keyframes.findLast((start) => start <= positionS) ?? positionS) + 0.001;
+    } else if (speed === 0 && this.index) {
+      positionS = insideFrame(this.index.frames, positionS);
     }
     return steer(video, positionS, speed) || !!video.error;
   }

@@ -6,6 +6,8 @@ const TICKS_PER_S = 90_000;
 const INDEXED_FRAMES_MAX = 5_200_000;
 const FRAME_MARGIN_S = 0.015;
 const NEAR_FRAMES = 30;
+/** A video that plays on makes up for this much without a seek, at any speed. */
+const SHIFT_MAX_S = 0.2;
 
 /**
  * The contents of the boxes of a kind.
@@ -90,13 +92,37 @@ export function neighbourFrame(frames, positionS, direction) {
       0,
       frames.findLastIndex((start) => start <= positionS),
     ) + direction;
-  const [before = -Infinity, start, end] = [frames[index - 1], frames[index], frames[index + 1]];
-  if (start === undefined) return undefined;
-  if (end === undefined) return start + FRAME_MARGIN_S;
-  // WebKitGTK gives every frame the length of the stream's frame rate, so the one before hides the start of one that came early.
-  const visibleFrom = Math.max(start, before + usualFrameLength(frames, index));
+  if (frames[index] === undefined) return undefined;
+  return index === frames.length - 1 ? frames[index] + FRAME_MARGIN_S : shownBetween(frames, index)[0];
+}
+
+/**
+ * Where a video stands still, so that every browser shows the frame of `positionS`.
+ * @param {number[]} frames
+ * @param {number} positionS
+ * @returns {number}
+ */
+export function insideFrame(frames, positionS) {
+  const index = frames.findLastIndex((start) => start <= positionS);
+  if (index < 0 || frames.length < 2) return positionS;
+  const [from, to] = shownBetween(frames, index);
+  const inside = Math.max(from, Math.min(positionS, to));
+  return Math.abs(inside - positionS) <= SHIFT_MAX_S ? inside : positionS;
+}
+
+/**
+ * The first and the last position at which every browser shows a frame. WebKitGTK gives every frame the length of the stream's
+ * frame rate, so a frame that came early is hidden at first, and one that came late is shown too soon.
+ * @param {number[]} frames At least two.
+ * @param {number} index
+ * @returns {[number, number]}
+ */
+function shownBetween(frames, index) {
+  const [before = -Infinity, start, end = Infinity] = [frames[index - 1], frames[index], frames[index + 1]];
+  const usual = usualFrameLength(frames, index);
   const margin = Math.min((end - start) / 2, FRAME_MARGIN_S);
-  return Math.min(visibleFrom + margin, end - margin);
+  const from = Math.min(Math.max(start, before + usual) + margin, end - margin);
+  return [from, Math.max(from, Math.min(end, start + usual) - margin)];
 }
 
 /**
