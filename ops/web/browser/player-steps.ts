@@ -27,31 +27,28 @@ class Player {
   shown = async () => {
     const videos = `[...document.querySelectorAll('${this.video}')].filter((video) => video.readyState > 1 && !video.seeking)`;
     const [clock] = await this.driver.evaluate<ReturnType<typeof clocksOf>>(`(${String(clocksOf)})(${videos})`);
-    // Right after a seek, WebKitGTK may draw a white picture into a canvas.
+    // Right after a seek, WebKitGTK may draw a white picture into a canvas, sometimes with specks.
     return !clock || clock.capturedMs % 2 ** 20 === 2 ** 20 - 1 ? NaN : clock.capturedMs * 1000;
   };
   expectNear = (at: number) =>
     expect.poll(async () => Math.abs((await this.shown()) - at), QUICKLY).toBeLessThan(SECOND);
 
-  /** The frame before the first step, and that after each. */
-  async steps(name: string, isEnough: (frames: number[]) => boolean): Promise<number[]> {
-    const frames = [await this.shown()];
-    while (!isEnough(frames)) {
+  /** Each press has to show the next of `frames`. What the canvas gets before that frame may be no picture at all. */
+  async expectSteps(name: string, frames: number[]) {
+    for (const frame of frames) {
       await this.press(name);
-      let next = NaN;
-      const hasChanged = async () => (next = await this.shown()) > 0 && next !== frames.at(-1);
-      await expect.poll(hasChanged, { ...QUICKLY, message: `${name} after ${frames.join()}` }).toBe(true);
-      frames.push(next);
+      await expect.poll(this.shown, { ...QUICKLY, message: `${name}, through ${frames.join()}` }).toBe(frame);
     }
-    return frames;
   }
 
   /** `recorded` has the frames as ffmpeg decodes them. */
   async expectEachFrameOnce(gap: Schemas['Gap'], recorded: number[]) {
-    const forth = await this.steps('Next frame', (frames) => frames.at(-1)! > gap.to_us + 1.2 * SECOND);
-    expect(forth[0]).toBeLessThan(gap.from_us - 0.3 * SECOND);
-    expect(forth).toEqual(recorded.slice(recorded.indexOf(forth[0])).slice(0, forth.length));
-    expect(await this.steps('Previous frame', (frames) => frames.length === forth.length)).toEqual(forth.toReversed());
+    let first = -1;
+    await expect.poll(async () => (first = recorded.indexOf(await this.shown())), QUICKLY).not.toBe(-1);
+    const frames = recorded.slice(first, recorded.findIndex((at) => at > gap.to_us + 1.2 * SECOND) + 1);
+    expect(frames[0]).toBeLessThan(gap.from_us - 0.3 * SECOND);
+    await this.expectSteps('Next frame', frames.slice(1));
+    await this.expectSteps('Previous frame', frames.toReversed().slice(1));
   }
 
   setSpeed(speed: number) {
@@ -98,7 +95,7 @@ export async function tryPlayers(driver: Driver, camera: string) {
   const [link, video] = await makeCase(camera, before, gap.to_us + 4 * SECOND);
   const recorded = decodeClocks(video).map((ms) => ms * 1000);
 
-  const timeline = new Player(driver, '.big video');
+  const timeline = new Player(driver, '.big[aria-busy="false"] video');
   await driver.goto(`/timeline?site=shop-1&camera=door&at=${before}&play=1`);
   await expect.poll(timeline.shown, QUICKLY).toBeGreaterThan(gap.to_us + 2 * SECOND);
   await driver.goto(`/timeline?site=shop-1&camera=${camera}&at=${before + 0.3 * SECOND}&span=${60 * SECOND}`);
