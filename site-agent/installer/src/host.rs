@@ -24,7 +24,7 @@ const SPARE_BYTES: u64 = 32 << 20;
 pub(crate) struct Host {
     spool: PathBuf,
     folder: Folder,
-    /// Kept until this process ends.
+    /// Kept until the installation is over.
     dpkg: Option<dpkg::Lock>,
 }
 
@@ -173,6 +173,10 @@ impl Machine for Host {
 
     fn invocation(&mut self) -> Result<String> {
         Ok(systemd::agent()?.invocation)
+    }
+
+    fn unlock_dpkg(&mut self) {
+        self.dpkg = None;
     }
 
     fn remove_journal(&mut self) -> Result<()> {

@@ -72,6 +72,8 @@ pub(crate) trait Machine {
     fn put_back(&mut self, journal: &Journal) -> Result<()>;
     /// systemd's ID for the agent's present run.
     fn invocation(&mut self) -> Result<String>;
+    /// Gives up the lock that `prepare` or `put_back` has taken.
+    fn unlock_dpkg(&mut self);
     fn remove_journal(&mut self) -> Result<()>;
     /// Removes the guard and the way back.
     fn clean_up(&mut self) -> Result<()>;
@@ -145,7 +147,13 @@ pub(crate) fn carry_out(mut journal: Journal, machine: &mut impl Machine) -> Res
 }
 
 fn perform(journal: &mut Journal, machine: &mut impl Machine) -> Result<()> {
-    let noted = machine.save(journal).and_then(|()| machine.publish(&journal.record()));
+    let noted = machine.save(journal).and_then(|()| {
+        // Whoever reads the outcome may use dpkg at once, as some refusals tell them to.
+        if matches!(journal.phase, Phase::Over(_)) {
+            machine.unlock_dpkg();
+        }
+        machine.publish(&journal.record())
+    });
     match &journal.phase {
         Phase::Preparing => {
             noted?;

@@ -44,6 +44,7 @@ struct Simulated {
     journal: Option<Journal>,
     record: Option<Record>,
     has_way_back: bool,
+    locks_dpkg: bool,
     files: Files,
     /// What the agent was started from.
     agent: Files,
@@ -69,6 +70,7 @@ impl Simulated {
             // An agent that reads this believes that its version stays, and migrates.
             let stays = if self.state() == Some(State::Installed) { Files::New } else { Files::Earlier };
             assert_eq!((self.files, self.agent), (stays, stays), "{self:#?}");
+            assert!(!self.locks_dpkg, "{self:#?}");
         }
         self.moment()
     }
@@ -96,7 +98,7 @@ impl Machine for Simulated {
     }
 
     fn prepare(&mut self, _: &Journal) -> Result<AgentBefore> {
-        self.step(|it| it.has_way_back = false)?;
+        self.step(|it| (it.locks_dpkg, it.has_way_back) = (true, false))?;
         self.step(|it| it.has_way_back = it.files == Files::Earlier)?;
         Ok(AgentBefore { invocation: self.agent_starts.to_string(), recording: BTreeSet::new() })
     }
@@ -117,13 +119,18 @@ impl Machine for Simulated {
     }
 
     fn put_back(&mut self, _: &Journal) -> Result<()> {
-        self.step(|it| it.files = Files::Mixed)?;
+        self.step(|it| (it.locks_dpkg, it.files) = (true, Files::Mixed))?;
         assert!(self.has_way_back, "{self:#?}");
         self.step(|it| it.files = Files::Earlier)
     }
 
     fn invocation(&mut self) -> Result<String> {
         self.step(|_| {}).map(|()| self.agent_starts.to_string())
+    }
+
+    fn unlock_dpkg(&mut self) {
+        assert!(matches!(self.journal, Some(Journal { phase: Phase::Over(_), .. })), "{self:#?}");
+        self.locks_dpkg = false;
     }
 
     fn remove_journal(&mut self) -> Result<()> {
@@ -161,6 +168,7 @@ fn run(package: Package, faults: BTreeMap<usize, Fault>) -> Simulated {
         journal: None,
         record: None,
         has_way_back: false,
+        locks_dpkg: false,
         files: Files::Earlier,
         agent: Files::Earlier,
         agent_starts: 0,
@@ -173,6 +181,7 @@ fn run(package: Package, faults: BTreeMap<usize, Fault>) -> Simulated {
             None if it.record.is_none() => begin(&journal, &mut it),
             _ => break,
         };
+        it.locks_dpkg = false;
         if it.ended.take() == Some(Fault::PowerCut) {
             it.start_agent();
         }
