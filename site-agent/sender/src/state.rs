@@ -53,6 +53,7 @@ pub struct UplinkStatus {
     unscanned: Mutex<Vec<StreamId>>,
     store_wait: Mutex<StoreWait>,
     outlook: Mutex<Option<ForecastSummary>>,
+    line: Mutex<Option<wire::proto::LineReport>>,
     changed: Notify,
 }
 
@@ -68,6 +69,11 @@ impl UplinkStatus {
 
     pub(crate) fn set_forecast(&self, outlook: ForecastSummary) {
         *self.outlook.lock() = Some(outlook);
+    }
+
+    /// What is known of the line to the hub and of the streams that fit it, as of the last connection.
+    pub fn line(&self) -> Option<wire::proto::LineReport> {
+        *self.line.lock()
     }
 
     /// The last measured capacity of the link, also after the connection is lost.

@@ -215,6 +215,7 @@ impl HeartbeatBuilder {
             time_zone: outlook.time_zone.unwrap_or_default(),
             http_listen: self.listener.address.to_string(),
             https: self.listener.https,
+            line: self.uplink.line(),
             retention: self.retention.as_ref().map(|applied| applied()),
             complete_since_us: Some(outlook.complete_since.0),
             updates: self.updates.as_ref().map(|readiness| *readiness.borrow()).unwrap_or_default().into(),
