@@ -50,6 +50,7 @@ impl FragmentPreview {
             data: w.into_bytes(),
             live: true,
             locked: None,
+            filler: false,
             preview: Some(proto::Preview { first_frame, start_us: self.start.0, last: self.is_last }),
         })
     }

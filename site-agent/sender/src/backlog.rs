@@ -1,7 +1,8 @@
 //! Sends the backlog: segments that the hub doesn't have completely, over a few long-lived streams.
 //!
 //! Segments are split into parts in order, and each part, or a few on a fast link, goes to the first idle stream. So the oldest segment is complete
-//! at the hub first, however many streams there are. Segments that the hub has requested overtake all waiting ones.
+//! at the hub first, however many streams there are. Segments that the hub has requested have streams of their own, so they
+//! also overtake what waits in QUIC's buffers.
 //!
 //! Only as many streams are used as the link can fill: partially sent parts are repeated when the connection breaks, and on
 //! a slow link that should be two parts, not thirty-two.
@@ -30,6 +31,23 @@ pub(crate) struct Job {
     pub(crate) requested: bool,
 }
 
+/// A group of streams that carries one kind of backlog.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Lane {
+    Requested,
+    Other,
+}
+
+impl Lane {
+    fn priority(self, is_thin: bool) -> i32 {
+        match self {
+            Self::Requested if is_thin => priority::REQUESTED_ON_THIN_LINE,
+            Self::Requested => priority::REQUESTED,
+            Self::Other => priority::BACKLOG,
+        }
+    }
+}
+
 /// Parts of a segment to send together.
 pub(crate) struct QueuedParts {
     ledger: LedgerId,
@@ -45,12 +63,11 @@ pub(crate) struct QueuedParts {
 pub(crate) async fn split_jobs(
     shared: Arc<SenderContext>,
     mut jobs: mpsc::Receiver<Job>,
-    parts: mpsc::Sender<QueuedParts>,
+    [requested_lane, other_lane]: [mpsc::Sender<QueuedParts>; 2],
 ) -> anyhow::Result<()> {
     let mut running = JoinSet::new();
     let (mut requested, mut others) = (VecDeque::new(), VecDeque::new());
     loop {
-        let waits = !requested.is_empty() || !others.is_empty();
         tokio::select! {
             // Jobs first: a requested segment must not wait behind a part that could have been its own.
             biased;
@@ -67,15 +84,24 @@ pub(crate) async fn split_jobs(
                     shared.wake.notify_one();
                 });
             }
-            place = parts.reserve(), if waits => {
-                let place = place.context("backlog sender has stopped")?;
-                if let Some(part) = requested.pop_front().or_else(|| others.pop_front()) {
-                    place.send(part);
-                }
-            }
+            passed = pass_on(&mut requested, &requested_lane) => passed?,
+            passed = pass_on(&mut others, &other_lane) => passed?,
             Some(done) = running.join_next() => done.context("backlog job")?,
         }
     }
+}
+
+/// Moves the first of the waiting parts to their lane. It never returns if none waits, and loses nothing if it is cancelled.
+async fn pass_on(
+    waiting: &mut VecDeque<QueuedParts>,
+    lane: &mpsc::Sender<QueuedParts>,
+) -> anyhow::Result<()> {
+    let place = lane.reserve().await.context("backlog sender has stopped")?;
+    match waiting.pop_front() {
+        Some(parts) => place.send(parts),
+        None => std::future::pending().await,
+    }
+    Ok(())
 }
 
 async fn missing_parts(
@@ -122,6 +148,7 @@ fn batches(parts: impl Iterator<Item = u64>, lengths: &[u64], bytes_max: u64) ->
 /// Sends each part over the first idle stream.
 pub(crate) async fn send_parts(
     shared: Arc<SenderContext>,
+    lane: Lane,
     mut parts: mpsc::Receiver<QueuedParts>,
 ) -> anyhow::Result<()> {
     let settings = TransportSettings::default();
@@ -129,7 +156,9 @@ pub(crate) async fn send_parts(
     let mut free = BTreeSet::new();
     let mut busy = JoinSet::new();
     loop {
-        let most = stream_count(shared.connection.stats().path.cwnd, &settings);
+        // What waits in a stream uses up the connection's window, which a busy hub keeps small and live parts need.
+        let spared = usize::from(shared.line().is_thin());
+        let most = stream_count(shared.connection.stats().path.cwnd, &settings) - spared;
         tokio::select! {
             part = parts.recv(), if busy.len() < most => {
                 let Some(part) = part else { return Ok(()) };
@@ -147,6 +176,8 @@ pub(crate) async fn send_parts(
                         Some(stream) => stream,
                         None => shared.open_data_stream(priority::BACKLOG).await?,
                     };
+                    let priority = lane.priority(shared.line().is_thin());
+                    stream.set_priority(priority).context("set priority")?;
                     send_batch(&shared, &mut stream, part).await?;
                     anyhow::Ok((place, stream))
                 });
@@ -218,6 +249,7 @@ fn read_parts(archive: &ArchiveReader, batch: &QueuedParts) -> Vec<proto::Part> 
             locked,
             live: false,
             preview: None,
+            filler: false,
         })
     };
     parts.iter().filter_map(read).collect()

@@ -19,6 +19,7 @@ use wire::session::site::SiteSession;
 use wire::{LedgerId, proto};
 
 use super::lag::Lag;
+use super::line::LineState;
 use super::queue::LiveQueue;
 use super::receipt_requests::ReceiptRequests;
 use super::shaper::TrafficShaper;
@@ -28,9 +29,15 @@ use super::source::ReplicationSource;
 pub mod priority {
     pub const HEARTBEATS: i32 = 30;
     pub const CONTROL: i32 = 20;
+    /// The site's own requests to the hub. They are short, and would never get through behind the backlog of a thin line.
+    pub const FETCH: i32 = 18;
+    pub const LIVE_SMALLEST: i32 = 16;
+    pub const REQUESTED_ON_THIN_LINE: i32 = 14;
+    pub const LIVE_EVENT: i32 = 12;
+    pub const LIVE_CHOSEN: i32 = 11;
     pub const LIVE: i32 = 10;
+    pub const REQUESTED: i32 = 5;
     pub const BACKLOG: i32 = 0;
-    pub const FETCH: i32 = -10;
     pub const PREVIEWS: i32 = -20;
 }
 
@@ -44,6 +51,11 @@ pub trait SessionHooks: Send + Sync + 'static {
     -> anyhow::Result<()>;
 
     fn path_name(&self, path: PathIndex) -> String;
+
+    /// The rate that the site is configured never to exceed, in bytes of UDP payload per second.
+    fn rate_ceiling(&self) -> Option<u64> {
+        None
+    }
 
     /// Responds to the hub's request to verify the archive. A standby doesn't respond.
     fn verify_archive(&self, _request: &proto::ScrubRequest) -> Option<proto::ScrubReport> {
@@ -145,6 +157,10 @@ impl SenderContext {
         self.answers.lock().pop_front()
     }
 
+    pub(crate) fn line(&self) -> MutexGuard<'_, LineState> {
+        self.source.status.line_state()
+    }
+
     pub(crate) fn lag(&self) -> MutexGuard<'_, Lag> {
         self.source.status.lag()
     }
@@ -160,5 +176,6 @@ pub(crate) fn live_part_frame(part: &LivePart) -> Result<[Bytes; 2], FrameError>
         live: true,
         preview: None,
         locked: None,
+        filler: false,
     })
 }

@@ -296,6 +296,7 @@ fn update_status(shared: &SenderContext) {
     shared.source.status.count_unacked(&shared.session.lock());
     shared.source.status.set_link_metrics(shared.shaper.link_metrics());
     if let Some(delivery) = &shared.delivery {
-        delivery.set_live_late(shared.lag().is_late(wire::clock::now()));
+        let is_thin = shared.line().is_thin();
+        delivery.set_live_late(is_thin || shared.lag().is_late(wire::clock::now()));
     }
 }

@@ -1,4 +1,5 @@
-//! Passes events, segments and the state of detectors to the tracker, and publishes what is owed.
+//! Passes events, segments and the state of detectors to the tracker, and publishes what is owed, and what a thin line
+//! should carry first.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,6 +34,15 @@ pub struct EventFootageWatch {
     pub detection: Box<DetectionLookup>,
 }
 
+/// The streams whose footage around events a tracker follows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Subject {
+    /// Those that are sent only around events. Time without a detector counts like an event.
+    Owed,
+    /// Live streams that have had to share a thin line. Only real events count, and nothing is saved.
+    Contending,
+}
+
 /// What has happened since the tracker's last step.
 #[derive(Default)]
 struct News {
@@ -45,6 +55,18 @@ struct News {
 impl EventFootageWatch {
     /// Only returns if the archive is closed.
     pub async fn run(self, worker: Worker) {
+        tokio::select! {
+            () = self.follow(Subject::Owed, &worker) => {}
+            () = self.follow(Subject::Contending, &worker) => {}
+        }
+    }
+
+    async fn follow(&self, subject: Subject, worker: &Worker) {
+        let is_owed = subject == Subject::Owed;
+        let mut contending = self.replication.contending();
+        if !is_owed && contending.wait_for(|streams| !streams.is_empty()).await.is_err() {
+            return;
+        }
         let mut tracker = Tracker::open(self.archive.clone(), self.site.clone(), self.started);
         // Before the scan, so that nothing falls in between.
         let (mut records, mut commits) = (self.archive.typed_events(), self.archive.events());
@@ -53,20 +75,27 @@ impl EventFootageWatch {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut scan_at, mut wanted, mut news) = (clock::now(), EventRules::new(), News::default());
         loop {
-            let before = std::mem::replace(&mut wanted, changes.borrow_and_update().around_events());
+            let rules = changes.borrow_and_update().clone();
+            let current = match subject {
+                Subject::Owed => rules.around_events(),
+                Subject::Contending => rules.event_rules_of(contending.borrow_and_update().keys()),
+            };
+            let before = std::mem::replace(&mut wanted, current);
             let is_complete = drain(&mut commits, |commit| news.add_commit(commit))
                 & drain(&mut records, |record| news.records.push(record));
             if !is_complete || wanted != before || scan_at <= clock::now() {
                 (news.scan, scan_at) = (Some(wanted.clone()), clock::now() + SCAN_INTERVAL);
             }
             news.records.retain(|record| record.site == self.site);
-            news.detections =
-                wanted.keys().filter_map(|id| Some((id.clone(), (self.detection)(id)?))).collect();
-            self.status.set_unscanned(unscanned(&wanted, &tracker));
+            if is_owed {
+                news.detections =
+                    wanted.keys().filter_map(|id| Some((id.clone(), (self.detection)(id)?))).collect();
+                self.status.set_unscanned(unscanned(&wanted, &tracker));
+            }
             let step = std::mem::take(&mut news);
             let stepped = tokio::task::spawn_blocking(move || {
                 let applied = step.apply(&mut tracker);
-                let saved = tracker.save();
+                let saved = if is_owed { tracker.save() } else { Ok(()) };
                 (tracker, applied, saved)
             });
             let (applied, saved);
@@ -80,13 +109,18 @@ impl EventFootageWatch {
             if let Err(error) = applied.and(saved) {
                 worker.record_error(wire::text::format_error_chain(&*error));
             }
-            self.status.set_without_detector(tracker.owed.without_detector());
-            self.replication.set_owed(tracker.snapshot(), &tracker.rules);
-            self.status.set_unscanned(unscanned(&wanted, &tracker));
+            if is_owed {
+                self.status.set_without_detector(tracker.owed.without_detector());
+                self.replication.set_owed(tracker.snapshot(), &tracker.rules);
+                self.status.set_unscanned(unscanned(&wanted, &tracker));
+            } else {
+                self.replication.set_eventful(tracker.snapshot());
+            }
             let is_used = !wanted.is_empty();
             let received = tokio::select! {
                 _ = changes.changed() => Ok(()),
-                _ = ticks.tick(), if is_used => Ok(()),
+                _ = contending.changed(), if !is_owed => Ok(()),
+                _ = ticks.tick(), if is_used && is_owed => Ok(()),
                 record = records.recv(), if is_used => record.map(|record| news.records.push(record)),
                 commit = next_segment(&mut commits), if is_used => commit.map(|commit| news.add_commit(commit)),
             };

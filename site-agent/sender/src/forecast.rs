@@ -19,6 +19,7 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, ReplicationMode, SiteId, StreamId, StreamPolicies, UnixMicros, proto};
 
 use crate::limits::is_limited_by_plan;
+use crate::line::preferred_backlog;
 use crate::reconcile::BacklogPlanner;
 use crate::reconcile::plan::BacklogPlan;
 use crate::replication::ReplicationRulesWatch;
@@ -60,8 +61,17 @@ impl Forecaster {
             self.wait_until_measured().await;
             let was_cut = self.is_cut();
             let (view, site) = (self.view.clone(), self.site.clone());
+            let replication = self.replication.clone();
             let planned = tokio::task::spawn_blocking(move || -> archive::Result<_> {
-                let Some((plan, _)) = view.plan(&site, UnixMicros::MAX)? else { return Ok(None) };
+                let Some((mut plan, link)) = view.plan(&site, UnixMicros::MAX)? else { return Ok(None) };
+                let contending = replication.contending().borrow().clone();
+                let eventful = replication.eventful();
+                let waiting = std::mem::take(&mut plan.waiting);
+                replication.set_preferred_backlog(preferred_backlog(
+                    waiting,
+                    &contending,
+                    [&eventful.entries, &link.owed],
+                ));
                 let since = complete_since(&view.archive, &site, wire::clock::wall())?;
                 Ok(Some((plan, since)))
             })

@@ -1,7 +1,8 @@
 //! Measures the delay from the arrival of a fragment's oldest frame at the agent to the hub's confirmation that the fragment
 //! is synced to disk. Uses only the agent's clock, so it includes the confirmation's way back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use api::status::LiveLag;
@@ -14,6 +15,8 @@ const WAITING_MAX: usize = 10_000;
 const PERIOD: Duration = Duration::from_secs(30);
 /// Several times the usual lag, which includes the length of a fragment.
 const LATE_AFTER: Duration = Duration::from_secs(3);
+/// A ledger with a part of this age on its way is behind. The end keeps a part that is never confirmed from blocking its stream.
+const BEHIND: Range<Duration> = Duration::from_secs(5)..Duration::from_secs(120);
 
 #[derive(Debug)]
 pub(crate) struct Lag {
@@ -105,10 +108,23 @@ impl Lag {
 
     /// Whether a live part has been on its way for much longer than usual.
     pub(crate) fn is_late(&self, now: Instant) -> bool {
-        self.waiting.iter().any(|((ledger, ..), since)| {
-            now.saturating_duration_since(*since) >= LATE_AFTER
-                && self.confirmed.get(ledger).is_none_or(|confirmed| since > confirmed)
-        })
+        self.under_way(now).any(|(_, age)| age >= LATE_AFTER)
+    }
+
+    /// The ledgers that should finish what they have begun before they begin more.
+    pub(crate) fn behind(&self, now: Instant) -> BTreeSet<LedgerId> {
+        self.under_way(now)
+            .filter(|(_, age)| BEHIND.contains(age))
+            .map(|(ledger, _)| ledger.clone())
+            .collect()
+    }
+
+    /// The ledger and the age of each part that hasn't arrived.
+    fn under_way(&self, now: Instant) -> impl Iterator<Item = (&LedgerId, Duration)> {
+        let parts = self.waiting.iter().map(|((ledger, ..), since)| (ledger, *since));
+        parts
+            .filter(|&(ledger, since)| self.confirmed.get(ledger).is_none_or(|confirmed| since > *confirmed))
+            .map(move |(ledger, since)| (ledger, now.saturating_duration_since(since)))
     }
 
     /// The present lag, and that since the start.

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | [`ReplicationSession`] | the tasks of one connection: control messages, live parts, backlog |
 //! | [`hosted`] | the same for what a standby has recorded for another site |
+//! | `line` | the line's rate, and the streams that fit it |
 //! | [`batch`] | packs entries into messages |
 //! | [`replication`] | the current rules for what is sent, when and how fast |
 //! | [`around_events`], [`event_watch`] | which footage is owed of streams that are sent around events |
@@ -26,6 +27,7 @@ pub mod forecast;
 pub mod hosted;
 mod lag;
 mod limits;
+mod line;
 mod link_metrics;
 mod live;
 mod live_events;

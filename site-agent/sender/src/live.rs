@@ -12,7 +12,8 @@ use wire::session::site;
 use wire::{LedgerId, ReplicationMode};
 
 use super::context::{SenderContext, live_part_frame, priority};
-use crate::live_events::LiveEvents;
+use crate::line::{self, Rank};
+use crate::live_events::{LiveEvents, load_from_beginning};
 use crate::settings::TrafficClass;
 
 /// Passes recorded parts and commits to the session.
@@ -29,12 +30,13 @@ pub(crate) async fn watch_archive(
         part.site == source.site
             && (source.is_partner_copy(&part.ledger) || source.mode(&part.ledger) == ReplicationMode::Events)
     };
-    open.retain(|part| !is_sent_at_times(part.description()));
+    open.retain(|part| source.sends_part(part.description()) && !is_sent_at_times(part.description()));
     let (mut around_events, mut owed) = (LiveEvents::default(), source.replication.owed_changes());
     owed.mark_changed();
     // What can't be read now is sent as backlog, once its segment is complete.
     let load = move || open.into_iter().filter_map(KeptPart::load).collect::<Vec<_>>();
     for part in tokio::task::spawn_blocking(load).await? {
+        line::observe(&shared, &part);
         handle_part(&shared, part, &new_queues).await?;
     }
     loop {
@@ -43,12 +45,21 @@ pub(crate) async fn watch_archive(
             // left for the backlog.
             biased;
             part = parts.recv() => match part {
-                Ok(part) if is_sent_at_times(&part) => {
-                    for part in around_events.recorded(&shared, part).await? {
+                Ok(part) if !source.sends_part(&part) => {}
+                Ok(part) => {
+                    line::observe(&shared, &part);
+                    let is_admitted_now = shared.line().reconsider(&part);
+                    let due = if is_admitted_now {
+                        open_segment(&shared, &part).await?
+                    } else if is_sent_at_times(&part) {
+                        around_events.recorded(&shared, part).await?
+                    } else {
+                        vec![part]
+                    };
+                    for part in due {
                         handle_part(&shared, part, &new_queues).await?;
                     }
                 }
-                Ok(part) => handle_part(&shared, part, &new_queues).await?,
                 Err(RecvError::Lagged(missed)) => tracing::warn!(
                     missed,
                     "replication can't keep up with live video; the skipped footage will be sent later"
@@ -77,12 +88,24 @@ pub(crate) async fn watch_archive(
     }
 }
 
+/// All parts so far of the segment to which `part` belongs.
+async fn open_segment(shared: &SenderContext, part: &LivePart) -> anyhow::Result<Vec<Arc<LivePart>>> {
+    let mut kept = shared.source.live.kept(&part.site, &part.ledger.stream);
+    kept.retain(|kept| {
+        kept.description().ledger == part.ledger && kept.description().segment == part.segment
+    });
+    load_from_beginning(kept).await
+}
+
+/// Queues a part of a ledger that this session sends, if its policy and the line let it go live.
 async fn handle_part(
     shared: &SenderContext,
     part: Arc<LivePart>,
     new_queues: &mpsc::Sender<LedgerId>,
 ) -> anyhow::Result<()> {
-    if !shared.source.sends_part(&part) {
+    let may_go_live =
+        matches!(shared.source.mode(&part.ledger), ReplicationMode::Live | ReplicationMode::Events);
+    if !may_go_live || !shared.line().admit(&part) {
         return Ok(());
     }
     let place = site::LivePart { segment: part.segment, part: part.part, since: part.since };
@@ -92,10 +115,12 @@ async fn handle_part(
         let is_new = !queues.contains_key(&ledger);
         (queues.entry(ledger.clone()).or_default().clone(), is_new)
     };
-    // The session must not know the part before it is in the queue, since the sender may ask for it immediately.
-    queue.push(part);
-    if !shared.session.lock().part_recorded(&ledger, place) {
-        queue.drop_part((place.segment, place.part));
+    {
+        // The queue changes under the session's lock, since the sender may ask for the part immediately.
+        let mut session = shared.session.lock();
+        if session.part_recorded(&ledger, place) {
+            queue.push(part);
+        }
     }
     queue.notify();
     if is_new {
@@ -143,7 +168,15 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
     let Some(queue) = shared.queues.lock().get(&ledger).cloned() else { return Ok(()) };
     let mut stream = shared.open_data_stream(priority::LIVE).await?;
     loop {
-        let next = shared.session.lock().next_live(&ledger, wire::clock::now());
+        let next = {
+            let mut session = shared.session.lock();
+            let next = session.next_live(&ledger, wire::clock::now());
+            // The session has left what remains to the backlog, and on a thin line no later part may come to displace it.
+            if next.is_none() && session.is_running() {
+                queue.clear();
+            }
+            next
+        };
         let Some(next) = next else {
             queue.ready.notified().await;
             continue;
@@ -162,6 +195,13 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
         if shared.running_since.get().is_some_and(|running| part.since >= *running) {
             shared.lag().sent(&ledger, part.segment, part.part, part.since);
         }
+        let priority = match shared.line().rank(&ledger) {
+            Rank::Smallest => priority::LIVE_SMALLEST,
+            Rank::Event => priority::LIVE_EVENT,
+            Rank::Chosen => priority::LIVE_CHOSEN,
+            Rank::Other => priority::LIVE,
+        };
+        stream.set_priority(priority).context("set priority")?;
         let pieces = live_part_frame(&part).context("encode live part")?.into();
         shared.shaper.write(&mut stream, TrafficClass::Live, pieces).await.context("send live part")?;
         shared.source.status.update(|state| {

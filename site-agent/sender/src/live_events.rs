@@ -49,13 +49,18 @@ impl LiveEvents {
         kept.retain(|part| part.description().ledger == ledger);
         let next = kept.iter().map(|part| part.description().part + 1).max().unwrap_or(0);
         self.0.insert(ledger, (segment, next));
-        // They have waited for an event, not for the line, so their age must not drop the queue.
-        let since = wire::clock::now();
-        let renew = move |part: Arc<LivePart>| Arc::new(LivePart { since, ..LivePart::clone(&part) });
-        // What can't be read now is sent as backlog, once its segment is complete.
-        let load = move || kept.into_iter().filter_map(KeptPart::load).map(renew).collect();
-        Ok(tokio::task::spawn_blocking(load).await?)
+        load_from_beginning(kept).await
     }
+}
+
+/// Reads the parts of an open segment that goes live after it has begun.
+pub(crate) async fn load_from_beginning(kept: Vec<KeptPart>) -> anyhow::Result<Vec<Arc<LivePart>>> {
+    // They haven't waited in the queue, so their age must not drop it.
+    let since = wire::clock::now();
+    let renew = move |part: Arc<LivePart>| Arc::new(LivePart { since, ..LivePart::clone(&part) });
+    // What can't be read now is sent as backlog, once its segment is complete.
+    let load = move || kept.into_iter().filter_map(KeptPart::load).map(renew).collect();
+    Ok(tokio::task::spawn_blocking(load).await?)
 }
 
 fn is_needed(context: &SenderContext, part: &LivePart) -> bool {

@@ -32,9 +32,8 @@ impl LiveQueue {
         parts.remove(&part_id)
     }
 
-    /// Removes a part that need not be sent.
-    pub(crate) fn drop_part(&self, part_id: PartId) {
-        self.parts.lock().remove(&part_id);
+    pub(crate) fn clear(&self) {
+        self.parts.lock().clear();
     }
 
     pub(crate) fn notify(&self) {

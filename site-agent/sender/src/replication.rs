@@ -19,10 +19,12 @@ use parking_lot::{Mutex, MutexGuard};
 use service::state_file::StateFile;
 use tokio::sync::watch;
 use wire::dial::PathIndex;
+use wire::session::site::PreferredSegment;
 use wire::{LedgerId, ReplicationMode, Seq, SiteId, StreamId, StreamPolicies, StreamPolicy, UnixMicros};
 
 use crate::around_events::{EventRule, EventRules, OwedFootage};
 use crate::limits::{ClassBuckets, is_in_daily_window, limits_on, rate_limit};
+use crate::line::ContendingStreams;
 use crate::settings::{DailyWindow, TrafficClass, TrafficClassLimit};
 use crate::stored_policies::StoredReplicationPolicies;
 
@@ -70,8 +72,12 @@ impl ReplicationRules {
     }
 
     pub(crate) fn around_events(&self) -> EventRules {
+        self.event_rules_of(self.policies.sent_around_events())
+    }
+
+    pub(crate) fn event_rules_of<'a>(&self, streams: impl Iterator<Item = &'a StreamId>) -> EventRules {
         let rule = |stream: &StreamId| self.event_rules.get(stream.camera()).cloned().unwrap_or_default();
-        self.policies.sent_around_events().map(|stream| (stream.clone(), rule(stream))).collect()
+        streams.map(|stream| (stream.clone(), rule(stream))).collect()
     }
 
     /// Converts to the site's time of day.
@@ -92,6 +98,10 @@ pub struct ReplicationRulesWatch {
     rules: watch::Sender<Arc<ReplicationRules>>,
     send_order: watch::Sender<Arc<SendOrder>>,
     owed: watch::Sender<Arc<OwedFootage>>,
+    contending: watch::Sender<ContendingStreams>,
+    /// The footage around events of the streams in `contending`.
+    eventful: Mutex<Arc<OwedFootage>>,
+    preferred_backlog: watch::Sender<Vec<PreferredSegment>>,
     /// The rules that `owed` follows from.
     scanned: Mutex<EventRules>,
     /// For a partner's copy: the rules of this machine's own site, whose limits apply.
@@ -140,6 +150,9 @@ impl ReplicationRulesWatch {
             rules: watch::Sender::new(Arc::new(rules)),
             send_order: watch::Sender::default(),
             owed: watch::Sender::default(),
+            contending: watch::Sender::default(),
+            eventful: Mutex::default(),
+            preferred_backlog: watch::Sender::default(),
             scanned: Mutex::default(),
             uplink: None,
             buckets: Mutex::new(ClassBuckets::new(wire::clock::now())),
@@ -248,6 +261,35 @@ impl ReplicationRulesWatch {
     pub(crate) fn set_owed(&self, owed: Arc<OwedFootage>, rules: &EventRules) {
         self.owed.send_if_modified(|known| std::mem::replace(known, owed.clone()) != owed);
         self.scanned.lock().clone_from(rules);
+    }
+
+    pub(crate) fn contending(&self) -> watch::Receiver<ContendingStreams> {
+        self.contending.subscribe()
+    }
+
+    /// Streams are never removed, since their backlog outlasts the time in which the line is thin.
+    pub(crate) fn add_contending(&self, streams: impl Iterator<Item = (StreamId, bool)>) {
+        self.contending.send_if_modified(|known| {
+            let before = known.len();
+            known.extend(streams);
+            known.len() > before
+        });
+    }
+
+    pub(crate) fn eventful(&self) -> Arc<OwedFootage> {
+        self.eventful.lock().clone()
+    }
+
+    pub(crate) fn set_eventful(&self, eventful: Arc<OwedFootage>) {
+        *self.eventful.lock() = eventful;
+    }
+
+    pub(crate) fn preferred_backlog(&self) -> watch::Receiver<Vec<PreferredSegment>> {
+        self.preferred_backlog.subscribe()
+    }
+
+    pub(crate) fn set_preferred_backlog(&self, segments: Vec<PreferredSegment>) {
+        self.preferred_backlog.send_replace(segments);
     }
 
     pub fn set_send_order(&self, send_order: SendOrder) {

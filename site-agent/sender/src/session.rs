@@ -16,10 +16,10 @@ use wire::session::site::{SiteSession, SiteSessionLimits};
 use wire::transport::explain;
 use wire::{OriginKind, frame, proto};
 
-use super::backlog::{self, Job};
+use super::backlog::{self, Job, Lane};
 use super::context::{SenderContext, SessionHooks, priority};
-use super::source::ReplicationSource;
-use super::{control, live, previews, receipts, repair, restore};
+use super::source::{RecorderKind, ReplicationSource};
+use super::{control, line, live, previews, receipts, repair, restore};
 use crate::restorer::{RestoreSettings, Restorer};
 
 /// How long the hub may take after the handshake to report what it has; enough for slow links.
@@ -58,6 +58,9 @@ impl ReplicationSession {
         // Each connection checks the ledgers again, since the hub's archive may have been replaced.
         shared.source.status.update(|state| (state.quarantined, state.withheld) = Default::default());
         shared.source.status.forget_received();
+        shared.line().reconnect();
+        let is_thin = shared.line().is_thin();
+        shared.session.lock().set_thin(is_thin);
         let (jobs, waiting) = mpsc::channel::<Job>(2 * SiteSessionLimits::default().backlog_jobs);
         let (new_queues, ledgers) = mpsc::channel(64);
         let mut tasks = JoinSet::new();
@@ -69,9 +72,16 @@ impl ReplicationSession {
         tasks.spawn(receipts::fetch(shared.clone()));
         tasks.spawn(check_progress(shared.clone()));
         tasks.spawn(offer_cards_again(shared.clone()));
-        let (planned, parts) = mpsc::channel(1);
-        tasks.spawn(backlog::split_jobs(shared.clone(), waiting, planned));
-        tasks.spawn(backlog::send_parts(shared.clone(), parts));
+        tasks.spawn(line::follow(shared.clone()));
+        if shared.source.recorder == RecorderKind::Own {
+            tasks.spawn(line::probe::run(shared.clone()));
+        }
+        let lanes = [Lane::Requested, Lane::Other].map(|lane| {
+            let (planned, parts) = mpsc::channel(1);
+            tasks.spawn(backlog::send_parts(shared.clone(), lane, parts));
+            planned
+        });
+        tasks.spawn(backlog::split_jobs(shared.clone(), waiting, lanes));
         Ok(Self { shared, tasks, cancel: cancel.clone() })
     }
 

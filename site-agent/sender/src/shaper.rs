@@ -136,6 +136,13 @@ impl TrafficShaper {
         }
     }
 
+    /// Whether the congestion controller is still searching for the line's rate.
+    pub(crate) fn is_starting_up(&self) -> bool {
+        // A connection that has moved to another address has a new controller.
+        congestion::metrics(&self.connection)
+            .is_some_and(|metrics| metrics.get().phase == congestion::Phase::Startup)
+    }
+
     /// Current metrics of the link.
     pub(crate) fn link_metrics(&self) -> LinkMetrics {
         let [live, backlog] = [TrafficClass::Live, TrafficClass::Backlog].map(|class| self.rate(class));

@@ -194,6 +194,6 @@ impl ReplicationSource {
     /// Footage from a camera's card is old, and only sent as backlog.
     pub(crate) fn sends_live(&self, ledger: &LedgerId) -> bool {
         ledger.origin.kind() != OriginKind::Card
-            && self.archive.ledger(ledger).is_some_and(|record| self.sends(ledger, &record))
+            && self.archive.map_ledger(ledger, |record| self.sends(ledger, record)) == Some(true)
     }
 }

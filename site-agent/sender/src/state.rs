@@ -13,6 +13,7 @@ use wire::transport::Carrier;
 use wire::{LedgerId, RangeSet, StreamId, UnixMicros};
 
 use super::lag::Lag;
+use super::line::LineState;
 use super::link_metrics;
 use super::received::{ReceivedEntries, StoreWait};
 
@@ -53,7 +54,7 @@ pub struct UplinkStatus {
     unscanned: Mutex<Vec<StreamId>>,
     store_wait: Mutex<StoreWait>,
     outlook: Mutex<Option<ForecastSummary>>,
-    line: Mutex<Option<wire::proto::LineReport>>,
+    line: Mutex<LineState>,
     changed: Notify,
 }
 
@@ -73,7 +74,11 @@ impl UplinkStatus {
 
     /// What is known of the line to the hub and of the streams that fit it, as of the last connection.
     pub fn line(&self) -> Option<wire::proto::LineReport> {
-        *self.line.lock()
+        self.line.lock().report
+    }
+
+    pub(crate) fn line_state(&self) -> MutexGuard<'_, LineState> {
+        self.line.lock()
     }
 
     /// The last measured capacity of the link, also after the connection is lost.
@@ -223,6 +228,9 @@ impl UplinkStatus {
         metrics
             .counter("holdfast_sent_backlog_bytes", "Bytes sent as backlog since the start.")
             .value(link.backlog_bytes);
+        metrics
+            .counter("holdfast_sent_filler_bytes", "Bytes sent only to measure the line since the start.")
+            .value(self.line.lock().filler_bytes);
         metrics
             .gauge("holdfast_restoring_segments", "Segments still to be copied back from the hub.")
             .value(link.restore.segments);

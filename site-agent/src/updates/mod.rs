@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use update::{Off, Places};
 use wire::dial::PathIndex;
 use wire::proto::{UpdateOrder, UpdateReadiness};
-use wire::update_stream::{ORDER_BYTES_MAX, PRIORITY};
+use wire::update_stream::ORDER_BYTES_MAX;
 use wire::{clock, frame};
 
 use crate::config::RunningConfig;
@@ -86,7 +86,8 @@ fn readiness_of(places: &Places) -> UpdateReadiness {
 impl UpdateLink {
     /// Serves a stream that the keeper has opened, after its first byte.
     pub(crate) async fn serve(&self, mut send: SendStream, receive: RecvStream) -> anyhow::Result<()> {
-        send.set_priority(PRIORITY)?;
+        // The reports are short, and would never get through behind the backlog of a thin line.
+        send.set_priority(sender::priority::CONTROL)?;
         let (mut reader, mut offer) = (frame::Reader::new(receive, ORDER_BYTES_MAX), None);
         while let Some(mut order) = reader.next::<UpdateOrder>().await? {
             offer = order.offer.take().or(offer);

@@ -4,7 +4,7 @@ use anyhow::bail;
 use sender::{SessionHooks, check_welcome};
 use wire::dial::PathIndex;
 use wire::proto;
-use wire::transport::peer_node;
+use wire::transport::{CongestionAlgorithm, peer_node};
 
 use super::Uplink;
 
@@ -29,6 +29,13 @@ impl SessionHooks for Uplink {
 
     fn path_name(&self, path: PathIndex) -> String {
         self.heartbeats.path(path).name.clone()
+    }
+
+    fn rate_ceiling(&self) -> Option<u64> {
+        match self.config.now().uplink.congestion {
+            CongestionAlgorithm::Holdfast { ceiling } => ceiling,
+            CongestionAlgorithm::Cubic => None,
+        }
     }
 
     fn verify_archive(&self, request: &proto::ScrubRequest) -> Option<proto::ScrubReport> {

@@ -127,6 +127,7 @@ mod store_pruning;
 mod store_quotas;
 mod store_status;
 mod store_upkeep;
+mod thin_uplink;
 mod trial;
 mod updates;
 mod users_text;

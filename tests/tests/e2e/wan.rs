@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use holdfast_tests::account::{CameraAccount, stop_and_verify};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, number, play, site};
 use testbed::rig::Settings;
@@ -19,13 +19,17 @@ const BACK_MAX: Duration = Duration::from_secs(3);
 struct Sent {
     backlog_parts: u64,
     all_bytes: u64,
+    filler_bytes: u64,
     wire_bytes: u64,
 }
 
 impl Sent {
     fn of(scene: &Scene) -> anyhow::Result<Self> {
         let link = scene.uplink(0)?;
+        let metrics = scene.rig.sites[0].metrics()?;
+        let filler = metrics.lines().find_map(|line| line.strip_prefix("holdfast_sent_filler_bytes_total "));
         Ok(Self {
+            filler_bytes: filler.context("the count of filler")?.parse()?,
             backlog_parts: number(&link["backlog_parts"])?,
             all_bytes: number(&link["live_bytes"])? + number(&link["backlog_bytes"])?,
             wire_bytes: scene.rig.sites[0].cable.sent_bytes()?,
@@ -105,8 +109,9 @@ fn sent_once(
     let most = recorded + in_vain;
     ensure!(sent.all_bytes <= most, "sent {} bytes of {recorded}, {in_vain} of them in vain", sent.all_bytes);
     ensure!(sent.backlog_parts <= missed, "{} parts of backlog for {missed} missed ones", sent.backlog_parts);
+    ensure!(sent.filler_bytes <= 2 << 20, "{} bytes to measure the line", sent.filler_bytes);
     // On the wire: packet headers, acknowledgements, beats every half second, and handshakes.
-    let most = recorded + recorded / 10 + 200_000;
+    let most = (recorded + sent.filler_bytes) * 11 / 10 + 200_000;
     ensure!(sent.wire_bytes <= most, "{} bytes on the wire for {recorded} recorded ones", sent.wire_bytes);
     Ok(())
 }

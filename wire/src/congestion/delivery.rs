@@ -1,9 +1,10 @@
-//! Observes what a connection delivers, whichever controller it has, so that two ways to the hub can be compared.
+//! Observes what a connection delivers, whichever controller it has, so that its line can be measured and two ways to the hub
+//! can be compared.
 
 use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use quinn::congestion::{Controller, ControllerFactory, ControllerMetrics};
 
@@ -13,6 +14,9 @@ use super::controller::{HoldfastController, PathMetrics};
 #[derive(Debug, Default)]
 pub struct Delivery {
     acked_bytes: AtomicU64,
+    /// The value of `acked_bytes` at the last [`Self::take_progress`].
+    taken_bytes: AtomicU64,
+    idle_us: AtomicU64,
     /// Nothing waited to be sent at the last acknowledgement.
     is_dry: AtomicBool,
     ran_dry: AtomicBool,
@@ -30,6 +34,17 @@ pub(crate) struct Progress {
     pub(crate) is_live_late: bool,
 }
 
+/// What a connection has delivered since it began.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DeliveryTotals {
+    /// Acknowledged bytes of UDP payload.
+    pub bytes: u64,
+    /// The time up to the last acknowledgement in which nothing waited for the line.
+    pub idle: Duration,
+    /// Nothing waited at that acknowledgement.
+    pub is_idle: bool,
+}
+
 impl Delivery {
     /// `None` unless the connection can move between UDP and TCP.
     pub fn of(connection: &quinn::Connection) -> Option<Arc<Self>> {
@@ -42,9 +57,18 @@ impl Delivery {
         self.is_live_late.store(is_late, Relaxed);
     }
 
+    pub fn totals(&self) -> DeliveryTotals {
+        DeliveryTotals {
+            bytes: self.acked_bytes.load(Relaxed),
+            idle: Duration::from_micros(self.idle_us.load(Relaxed)),
+            is_idle: self.is_dry.load(Relaxed),
+        }
+    }
+
     pub(crate) fn take_progress(&self) -> Progress {
+        let bytes = self.acked_bytes.load(Relaxed);
         Progress {
-            bytes: self.acked_bytes.swap(0, Relaxed),
+            bytes: bytes.saturating_sub(self.taken_bytes.swap(bytes, Relaxed)),
             ran_dry: self.ran_dry.swap(false, Relaxed) || self.is_dry.load(Relaxed),
             is_live_late: self.is_live_late.load(Relaxed),
         }
@@ -66,13 +90,14 @@ impl ControllerFactory for ObservedFactory {
     fn build(self: Arc<Self>, now: Instant, current_mtu: u16) -> Box<dyn Controller> {
         let inner = self.inner.clone().build(now, current_mtu);
         let is_ours = inner.clone_box().into_any().is::<HoldfastController>();
-        Box::new(ObservedController { inner, is_ours, delivery: self.delivery.clone() })
+        Box::new(ObservedController { inner, is_ours, last_ack: now, delivery: self.delivery.clone() })
     }
 }
 
 struct ObservedController {
     inner: Box<dyn Controller>,
     is_ours: bool,
+    last_ack: Instant,
     delivery: Arc<Delivery>,
 }
 
@@ -105,7 +130,10 @@ impl Controller for ObservedController {
 
     fn on_end_acks(&mut self, now: Instant, in_flight: u64, app_limited: bool, largest: Option<u64>) {
         self.inner.on_end_acks(now, in_flight, app_limited, largest);
-        self.delivery.is_dry.store(app_limited, Relaxed);
+        let pause = now.saturating_duration_since(std::mem::replace(&mut self.last_ack, now));
+        if self.delivery.is_dry.swap(app_limited, Relaxed) || app_limited {
+            self.delivery.idle_us.fetch_add(pause.as_micros() as u64, Relaxed);
+        }
         self.delivery.ran_dry.fetch_or(app_limited, Relaxed);
         // Our controller starts up again as it does after an outage. CUBIC would only shrink its window.
         if self.is_ours && self.delivery.is_way_new.swap(false, Relaxed) {
@@ -133,6 +161,7 @@ impl Controller for ObservedController {
         Box::new(Self {
             inner: self.inner.clone_box(),
             is_ours: self.is_ours,
+            last_ack: self.last_ack,
             delivery: self.delivery.clone(),
         })
     }

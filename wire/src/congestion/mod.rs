@@ -21,6 +21,6 @@ mod round;
 mod tests;
 
 pub use controller::{HoldfastController, HoldfastControllerFactory, PathMetrics};
-pub use delivery::{Delivery, metrics};
+pub use delivery::{Delivery, DeliveryTotals, metrics};
 pub use model::{PathEstimate, PathModel, Phase};
 pub use pace::PacingRate;

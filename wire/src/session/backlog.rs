@@ -4,11 +4,14 @@
 //! have just happened, then what retention would delete soonest, in the order given by the forecast.
 //! Then higher priorities, then older footage,
 //! with ledgers of ended runs before others. Equal ledgers take order.
+//!
+//! On a thin line, segments that have begun and the caller's preferred ones come right after what is requested.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
 use super::ledger::Ledger;
+use super::thin_line::{self, PreferredSegment};
 use crate::id::{LedgerId, Seq};
 
 /// Entries that go ahead of the forecast's order. Earlier ones lose that place.
@@ -19,6 +22,9 @@ pub(super) const URGENT_MAX: usize = 1024;
 pub(super) struct BacklogJobs {
     requested: usize,
     others: usize,
+    pub(super) is_thin: bool,
+    /// The backlog that goes first. An entry stays here while it is under way.
+    pub(super) preferred: Vec<PreferredSegment>,
     urgent: VecDeque<(LedgerId, Seq)>,
     order: VecDeque<(LedgerId, Seq)>,
 }
@@ -26,6 +32,10 @@ pub(super) struct BacklogJobs {
 impl BacklogJobs {
     pub(super) fn is_idle(&self) -> bool {
         self.requested + self.others == 0
+    }
+
+    pub(super) fn sends_requested(&self) -> bool {
+        self.requested > 0
     }
 
     /// Replaces the order in which to send backlog.
@@ -57,14 +67,28 @@ impl BacklogJobs {
             begin(ledgers, &ledger, seq, true);
             return Some((ledger, seq, true));
         }
+        let most = if self.is_thin { most.min(thin_line::BACKLOG_JOBS) } else { most };
         if only_requested || self.others >= most {
             return None;
         }
-        let next_in_order = self.next_in_order(ledgers, window);
+        let next_in_order =
+            self.next_preferred(ledgers, window).or_else(|| self.next_in_order(ledgers, window));
         let (ledger, seq) = next_in_order.or_else(|| first(ledgers, |view| view.next_backlog(window)))?;
         self.others += 1;
         begin(ledgers, &ledger, seq, false);
         Some((ledger, seq, false))
+    }
+
+    fn next_preferred(&self, ledgers: &BTreeMap<LedgerId, Ledger>, window: bool) -> Option<(LedgerId, u64)> {
+        if self.is_thin
+            && let Some(begun) = first(ledgers, |view| view.next_begun(window))
+        {
+            return Some(begun);
+        }
+        let waits = |one: &&PreferredSegment| {
+            ledgers.get(&one.ledger).is_some_and(|view| view.is_backlog(one.seq.0, window))
+        };
+        self.preferred.iter().find(waits).map(|one| (one.ledger.clone(), one.seq.0))
     }
 
     /// The first in the given order that still has to be sent.

@@ -50,6 +50,7 @@ impl SiteSession {
         self.vault = Some((VaultId::from_bytes(&welcome.vault)?, welcome.generation));
         self.phase = Phase::Offering;
         self.hub_knows_pruning = welcome.knows_pruning;
+        self.hub_discards_filler = welcome.discards_filler;
         self.withholds_cards = !welcome.knows_cards;
         if self.withholds_cards {
             let is_card = |ledger: &LedgerId| ledger.origin.kind() == OriginKind::Card;

@@ -167,6 +167,14 @@ impl Ledger {
         }
     }
 
+    /// The first entry of the backlog whose segment has been sent in part.
+    pub(super) fn next_begun(&self, window: bool) -> Option<u64> {
+        let begun = self.parts.iter().filter(|(_, parts)| !parts.is_empty());
+        begun
+            .filter_map(|(number, _)| Some(self.seqs.get(number)?.0))
+            .find(|seq| self.is_backlog(*seq, window))
+    }
+
     fn first_unsettled(&self, seqs: Range<u64>) -> Option<u64> {
         let mut from = seqs.start;
         // The sets have few gaps, so this looks at a few ranges, not at each entry.

@@ -22,6 +22,7 @@ mod peer;
 pub mod recall;
 pub mod settled;
 pub mod site;
+mod thin_line;
 mod vault_view;
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 //! parts are sent too slowly, they are dropped from the queue, and sent as backlog once their segment is
 //! committed. Each stream's policy, as announced in Hello, decides whether and when footage is sent.
 //!
-//! `hub_messages` handles the hub's messages.
+//! `hub_messages` handles the hub's messages, and `thin_line` a line that can't carry everything.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -25,6 +25,7 @@ use crate::range::RangeSet;
 
 pub use super::ledger_summary::{LedgerSummary, LivePart, OwnHead};
 pub use super::owed::{NeedsNewOffer, OwedEntries};
+pub use super::thin_line::{Precedence, PreferredSegment};
 
 #[derive(Clone, Debug)]
 pub struct SiteSessionLimits {
@@ -93,6 +94,7 @@ pub struct SiteSession {
     /// The hub would take the ledgers of cards for runs of the recorder, so it isn't told of them.
     pub(super) withholds_cards: bool,
     pub(super) hub_knows_pruning: bool,
+    pub(super) hub_discards_filler: bool,
     pub(super) owed: OwedEntries,
     /// Is a transfer window for scheduled streams open?
     pub(super) window: bool,
@@ -127,6 +129,7 @@ impl SiteSession {
             policies,
             withholds_cards: false,
             hub_knows_pruning: false,
+            hub_discards_filler: false,
             owed,
             window: false,
             is_backlog_stopped: false,
@@ -278,7 +281,7 @@ impl SiteSession {
     /// dropped. Of a stream that is sent around events, pass only the segments that are around one; of a partner's
     /// copy, only those that the hub needs now.
     pub fn part_recorded(&mut self, ledger: &LedgerId, part: LivePart) -> bool {
-        let behind = self.limits.live_age_max;
+        let behind = self.live_age_max();
         let Some(view) = self.ledgers.get_mut(ledger).filter(|view| !view.quarantined) else { return false };
         if !matches!(view.policy.replicate, ReplicationMode::Live | ReplicationMode::Events) {
             return false;
@@ -322,8 +325,9 @@ impl SiteSession {
                 if view.parts.contains_key(&number) {
                     view.owe(&RangeSet::from(seq.0..seq.0 + 1));
                 }
-                // If footage stays at the site, the segment would never be removed from the list.
-                if !view.policy.replicate.stays_at_site() || view.owed.contains(seq.0) {
+                // A segment that stays at the site, or that the line has no room for, would never be removed from the list.
+                let is_left_out = self.jobs.is_thin && !view.parts.contains_key(&number);
+                if !(view.policy.replicate.stays_at_site() || is_left_out) || view.owed.contains(seq.0) {
                     view.seqs.insert(number, seq);
                 }
                 let complete =
@@ -363,7 +367,7 @@ impl SiteSession {
         if self.phase != Phase::Running {
             return None;
         }
-        let behind = self.limits.live_age_max;
+        let behind = self.live_age_max();
         let view = self.ledgers.get_mut(ledger)?;
         let late = view.live.front().is_some_and(|part| now.saturating_duration_since(part.since) > behind);
         if late {

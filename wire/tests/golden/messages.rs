@@ -408,6 +408,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         hub_us: 0,
         doubted_us: 0,
         opens_locked: false,
+        discards_filler: false,
         wants_restored: false,
         stores_every_s: 0,
         knows_cards: false,
@@ -519,6 +520,7 @@ pub(crate) fn part() -> proto::Part {
         live: true,
         preview: None,
         locked: None,
+        filler: false,
     }
 }
 

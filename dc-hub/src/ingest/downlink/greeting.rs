@@ -39,6 +39,7 @@ pub(super) fn welcome(
         stores_every_s: upload_every.map_or(0, |every| u32::try_from(every.as_secs()).unwrap_or(u32::MAX)),
         knows_cards: downlink.keepers.as_ref().is_none_or(Keepers::all_know_cards),
         opens_locked: true,
+        discards_filler: true,
         knows_pruning: hub_knows_pruning(downlink),
     }
 }

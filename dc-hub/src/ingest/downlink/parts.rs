@@ -100,6 +100,9 @@ async fn receive(
         false => reading.await,
     };
     let Some(ArrivedPart { reader, message, memory }) = arrived? else { return Ok(None) };
+    if message.filler {
+        return Ok(Some((reader, None)));
+    }
     let Some(part) = check(peer, message, memory).await? else { return Ok(Some((reader, None))) };
     if part.live {
         leave_unread(peer, peer.downlink.vault.await_room_for_live(&part.tail)).await;

@@ -75,6 +75,8 @@ pub struct BacklogPlan {
     pub unstored_age: Duration,
     /// The next segments to send, in this order. Limited, and without those that can't arrive in time.
     pub send_order: Vec<(LedgerId, Seq)>,
+    /// The segments that were planned.
+    pub waiting: Vec<PendingSegments>,
     /// At a site that records: how long its disks last.
     pub storage: Option<Storage>,
 }
@@ -121,6 +123,7 @@ pub fn plan(facts: BacklogInputs) -> BacklogPlan {
         }
     }
     plan.duration = last;
+    plan.waiting = facts.waiting;
     plan
 }
 

@@ -219,6 +219,7 @@ impl Camera<'_> {
             live: true,
             preview: None,
             locked: None,
+            filler: false,
         })?;
         stream.write_all_chunks(&mut pieces).await.context("send a part")
     }

@@ -130,6 +130,7 @@ impl Recording {
             live,
             preview: None,
             locked: None,
+            filler: false,
         })
     }
 

@@ -72,6 +72,7 @@ impl Segment {
             live: false,
             preview: None,
             locked: None,
+            filler: false,
         };
         [
             part(0, hash(&[&self.header]), &self.header),

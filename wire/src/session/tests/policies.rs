@@ -7,7 +7,7 @@ use super::world::{NO_FAULTS, World};
 use crate::policy::{PRIORITY, ReplicationMode, StreamPolicy};
 use crate::proto::hub_message;
 use crate::session::hub::VaultView;
-use crate::session::site::SiteAction;
+use crate::session::site::{Precedence, PreferredSegment, SiteAction};
 use crate::{LedgerId, RangeSet, SegmentNumber, Seq, proto};
 
 fn set(world: &mut World, stream: usize, replicate: ReplicationMode) {
@@ -328,4 +328,47 @@ fn requested_segments_overtake_the_backlog() {
     let link = world.link.as_mut().unwrap();
     link.site.backlog_sent(&high, Seq(0));
     assert_eq!(jobs(&mut world), [(high.clone(), 4, false)]);
+}
+
+#[test]
+fn a_thin_line_begins_few_segments_and_the_preferred_ones_first() {
+    let (mut world, [low, high]) = backlog(6, [10, 200]);
+    let site = &mut world.link.as_mut().unwrap().site;
+    site.set_thin(true);
+    site.prefer_backlog(vec![PreferredSegment {
+        ledger: low.clone(),
+        seq: Seq(4),
+        precedence: Precedence::Held,
+    }]);
+    assert_eq!(jobs(&mut world), [(low.clone(), 4, false), (high, 0, false)]);
+    let site = &mut world.link.as_mut().unwrap().site;
+    let kinds = [Precedence::Requested, Precedence::Held, Precedence::Preferred];
+    assert_eq!(kinds.map(|kind| site.has_waiting(kind)), [false, true, false]);
+    site.backlog_sent(&low, Seq(4));
+    assert!(!site.has_waiting(Precedence::Held));
+}
+
+#[test]
+fn a_thin_line_first_finishes_what_the_last_connection_has_begun() {
+    let mut world = World::new(54, NO_FAULTS);
+    let connect_without_backlog = |world: &mut World| {
+        world.connect();
+        let link = world.link.as_mut().unwrap();
+        link.events.clear();
+        link.site.set_thin(true);
+        link.site.stop_backlog(true);
+        world.settle();
+    };
+    (0..3).for_each(|_| segment(&mut world, 0));
+    connect_without_backlog(&mut world);
+    world.record_and_settle(2);
+    world.cut();
+    segment(&mut world, 0);
+    connect_without_backlog(&mut world);
+    let ledger = world.site.ledger_of(0);
+    let site = &mut world.link.as_mut().unwrap().site;
+    assert_eq!(site.tails_without_entry(), [(ledger.clone(), SegmentNumber(3))]);
+    site.set_entry_of_tail(&ledger, SegmentNumber(3), Seq(3));
+    site.stop_backlog(false);
+    assert_eq!(jobs(&mut world), [3, 0].map(|seq| (ledger.clone(), seq, false)));
 }

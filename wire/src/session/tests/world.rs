@@ -78,6 +78,7 @@ impl World {
         let limits =
             SiteSessionLimits { backlog_jobs: 4, entries_per_message: 3, ..SiteSessionLimits::default() };
         let mut link = Link::new(&self.site, &self.vault, limits, self.peer);
+        link.site.set_thin(self.faults.cut > 0 && self.cuts % 3 == 2);
         // The caller subscribes before it lists, so events in between are delivered twice.
         let twice = self.random.random_range(0..=self.site.history.len().min(3));
         link.events.extend(self.site.history[self.site.history.len() - twice..].iter().cloned());

@@ -1,0 +1,313 @@
+//! Chooses the segments that are sent live when the line can't carry all streams. Pure.
+//!
+//! The choice is made when a segment begins, and holds until its end, since the hub can export only whole segments. The smallest
+//! stream of each camera comes first, then streams with an event, then the others by priority. Rates are in payload bytes per second.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use wire::{LedgerId, SegmentNumber, UnixMicros};
+
+/// The share of the line that live streams may take. The rest lets them catch up after a keyframe or a loss.
+const LIVE_SHARE: f64 = 0.95;
+/// A stream that isn't live yet needs this much more room than its rate, so that it doesn't come and go.
+const NEWCOMER_MARGIN: f64 = 1.05;
+/// A stream's rate is its mean over about this many seconds.
+const RATE_PERIOD_S: f64 = 30.0;
+/// A stream without a part for this long has ended.
+const ENDED_AFTER: Duration = Duration::from_secs(15);
+
+/// How urgent the live parts of a stream are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Rank {
+    /// The smallest stream of its camera.
+    Smallest,
+    /// A stream that fits a thin line, and shows an event.
+    Event,
+    /// A stream that fits a thin line by its priority.
+    Chosen,
+    /// Any other stream. On a thin line it only finishes the segment that it has begun.
+    Other,
+}
+
+/// A part that has just been recorded, and what applies to its stream.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RecordedPart {
+    pub(super) number: u32,
+    pub(super) bytes: usize,
+    /// The arrival of its last frame. For a segment's header, that of the segment's first frame.
+    pub(super) end: UnixMicros,
+    pub(super) priority: u8,
+    /// The stream is configured to be sent live all the time.
+    pub(super) is_continuous: bool,
+    pub(super) has_event: bool,
+}
+
+/// What the line offers at present.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Conditions {
+    /// What live streams may send. `None` if no limit is known.
+    pub(super) capacity: Option<f64>,
+    /// Some live part has waited much longer than usual.
+    pub(super) is_late: bool,
+    /// The ledgers that are still sending parts of several seconds ago.
+    pub(super) behind: BTreeSet<LedgerId>,
+    /// What fetched and held footage can use. Only the smallest streams come before it.
+    pub(super) for_requests: f64,
+    /// What preferred backlog can use. Streams with an event come before it too.
+    pub(super) for_backlog: f64,
+}
+
+/// How many of a site's cameras fit its line.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Fit {
+    /// The rate of all continuous streams.
+    pub(super) wanted: f64,
+    pub(super) cameras: usize,
+    pub(super) live: usize,
+    pub(super) in_full: usize,
+}
+
+#[derive(Debug)]
+struct Stream {
+    latest: RecordedPart,
+    heard: Instant,
+    /// The recent bytes and the time that they cover. Both fade at the same pace.
+    bytes: f64,
+    seconds: f64,
+    /// Its policy lets the open segment go live.
+    is_offered: bool,
+    /// The latest segment that was admitted or refused.
+    decided: Option<SegmentNumber>,
+    /// The next part of that segment, if it was admitted.
+    next_part: Option<u32>,
+    last_turn: Option<Instant>,
+    rank: Rank,
+}
+
+impl Stream {
+    fn rate(&self) -> f64 {
+        self.bytes / self.seconds.max(1.0)
+    }
+
+    fn room_needed(&self) -> f64 {
+        self.rate() * if self.next_part.is_some() { 1.0 } else { NEWCOMER_MARGIN }
+    }
+}
+
+type Streams<'a> = Vec<(&'a LedgerId, &'a Stream)>;
+
+/// The streams of one site, and which of them are live. It outlasts connections.
+#[derive(Debug, Default)]
+pub(super) struct Admission {
+    streams: BTreeMap<LedgerId, Stream>,
+    conditions: Conditions,
+    is_thin: bool,
+}
+
+impl Admission {
+    /// Takes note of a part of any stream, whether it may be sent or not.
+    pub(super) fn observe(&mut self, now: Instant, ledger: &LedgerId, part: RecordedPart) {
+        let stream = self.streams.entry(ledger.clone()).or_insert(Stream {
+            latest: part,
+            heard: now,
+            bytes: 0.0,
+            seconds: 0.0,
+            is_offered: false,
+            decided: None,
+            next_part: None,
+            last_turn: None,
+            rank: Rank::Other,
+        });
+        // A pause, or a step of the clock, says nothing about the rate.
+        if (stream.latest.end..stream.latest.end + ENDED_AFTER).contains(&part.end) {
+            let length = part.end.since(stream.latest.end).as_secs_f64();
+            let kept = (-length / RATE_PERIOD_S).exp();
+            stream.bytes = stream.bytes * kept + part.bytes as f64;
+            stream.seconds = stream.seconds * kept + length;
+        }
+        stream.is_offered &= part.number > 0;
+        stream.latest = part;
+        stream.heard = now;
+    }
+
+    /// A new connection offers the open segments again from their beginning.
+    pub(super) fn reconnect(&mut self) {
+        self.conditions.behind.clear();
+        for stream in self.streams.values_mut() {
+            stream.next_part = stream.next_part.map(|_| 0);
+        }
+    }
+
+    /// A line counts as thin only once live footage is really late, so that a wrong measurement alone holds nothing back.
+    pub(super) fn set_conditions(&mut self, now: Instant, conditions: Conditions) {
+        self.streams.retain(|_, stream| now.saturating_duration_since(stream.heard) < ENDED_AFTER);
+        self.conditions = conditions;
+        let offered: f64 = self.streams.values().filter(|stream| stream.is_offered).map(Stream::rate).sum();
+        self.is_thin = offered > self.room() && (self.is_thin || self.conditions.is_late);
+        self.rank_streams();
+    }
+
+    pub(super) fn is_thin(&self) -> bool {
+        self.is_thin
+    }
+
+    pub(super) fn rank(&self, ledger: &LedgerId) -> Rank {
+        self.streams.get(ledger).map_or(Rank::Other, |stream| stream.rank)
+    }
+
+    /// Whether to send this part live, which its policy allows. No part is admitted twice.
+    pub(super) fn admit(
+        &mut self,
+        now: Instant,
+        ledger: &LedgerId,
+        segment: SegmentNumber,
+        part: u32,
+    ) -> bool {
+        if self.streams.get(ledger).is_some_and(|stream| stream.decided < Some(segment)) {
+            self.decide(now, ledger, segment);
+        }
+        let Some(stream) = self.streams.get_mut(ledger).filter(|stream| stream.decided == Some(segment))
+        else {
+            return !self.is_thin;
+        };
+        stream.is_offered = true;
+        let is_admitted = stream.next_part.is_some_and(|next| next <= part);
+        if is_admitted {
+            stream.next_part = Some(part + 1);
+        }
+        is_admitted
+    }
+
+    /// Admits an open segment that was refused, if it has an event by now or the line has room again. Returns whether it did, and
+    /// the caller then offers the segment from its beginning.
+    pub(super) fn reconsider(&mut self, now: Instant, ledger: &LedgerId, segment: SegmentNumber) -> bool {
+        let is_due = |stream: &Stream| {
+            stream.decided == Some(segment)
+                && stream.next_part.is_none()
+                && (stream.latest.has_event || !self.is_thin)
+        };
+        self.streams.get(ledger).is_some_and(is_due) && self.decide(now, ledger, segment)
+    }
+
+    fn decide(&mut self, now: Instant, ledger: &LedgerId, segment: SegmentNumber) -> bool {
+        if let Some(stream) = self.streams.get_mut(ledger) {
+            stream.is_offered = true;
+        }
+        let is_admitted = !self.is_thin || self.fits(ledger);
+        if let Some(stream) = self.streams.get_mut(ledger) {
+            stream.decided = Some(segment);
+            stream.next_part = is_admitted.then_some(0);
+            stream.last_turn = is_admitted.then_some(now).or(stream.last_turn);
+        }
+        is_admitted
+    }
+
+    fn fits(&mut self, ledger: &LedgerId) -> bool {
+        self.rank_streams();
+        match self.rank(ledger) {
+            Rank::Smallest => self.has_turn(ledger),
+            Rank::Event | Rank::Chosen => !self.conditions.behind.contains(ledger),
+            Rank::Other => false,
+        }
+    }
+
+    fn room(&self) -> f64 {
+        self.conditions.capacity.map_or(f64::INFINITY, |capacity| capacity * LIVE_SHARE)
+    }
+
+    /// Divides the streams that `count` into the smallest continuous one of each camera and the others, both by priority.
+    fn split(&self, counts: impl Fn(&Stream) -> bool) -> (Streams<'_>, Streams<'_>) {
+        let mut streams: Streams<'_> = self.streams.iter().filter(|(_, stream)| counts(stream)).collect();
+        streams.sort_by(|(_, one), (_, other)| one.rate().total_cmp(&other.rate()));
+        let mut cameras = BTreeSet::new();
+        let (mut smallest, mut others): (Streams<'_>, Streams<'_>) =
+            streams.into_iter().partition(|&(ledger, stream)| {
+                stream.latest.is_continuous && cameras.insert(ledger.stream.camera())
+            });
+        for streams in [&mut smallest, &mut others] {
+            streams.sort_by_key(|&(ledger, stream)| (Reverse(stream.latest.priority), &ledger.stream));
+        }
+        (smallest, others)
+    }
+
+    fn rank_streams(&mut self) {
+        let (smallest, mut others) = self.split(|stream| stream.is_offered);
+        let mut ranks: BTreeMap<LedgerId, Rank> =
+            smallest.iter().map(|&(ledger, _)| (ledger.clone(), Rank::Smallest)).collect();
+        let mut left = self.room() - total_rate(&smallest) - self.conditions.for_requests;
+        others.sort_by_key(|(_, stream)| !stream.latest.has_event);
+        for (ledger, stream) in others.into_iter().filter(|_| self.is_thin) {
+            let reserved = if stream.latest.has_event { 0.0 } else { self.conditions.for_backlog };
+            if stream.room_needed() + reserved <= left {
+                left -= stream.rate();
+                ranks
+                    .insert(ledger.clone(), if stream.latest.has_event { Rank::Event } else { Rank::Chosen });
+            }
+        }
+        for (ledger, stream) in &mut self.streams {
+            stream.rank = ranks.get(ledger).copied().unwrap_or(Rank::Other);
+        }
+    }
+
+    /// Whether a camera's smallest stream may begin a segment. If they don't all fit, room is kept for those that have waited
+    /// longer, and requests get up to half of the line. A stream that is larger than the line gets all of it until its segment is through.
+    fn has_turn(&self, asking: &LedgerId) -> bool {
+        let (smallest, _) = self.split(|stream| stream.is_offered);
+        if total_rate(&smallest) <= self.room() {
+            return true;
+        }
+        let (sending, mut waiting): (Streams<'_>, Streams<'_>) =
+            smallest.into_iter().partition(|&(ledger, stream)| {
+                self.conditions.behind.contains(ledger) || (ledger != asking && stream.next_part.is_some())
+            });
+        waiting.sort_by_key(|(_, stream)| stream.last_turn);
+        let Some(place) = waiting.iter().position(|&(ledger, _)| ledger == asking) else { return false };
+        let room = self.room() - self.conditions.for_requests.min(self.room() / 2.0);
+        total_rate(&sending) + total_rate(&waiting[..=place]) <= room || (place == 0 && sending.is_empty())
+    }
+
+    /// The rate of all streams, also of those that stay at the site.
+    pub(super) fn recorded_rate(&self) -> f64 {
+        self.streams.values().map(Stream::rate).sum()
+    }
+
+    /// The continuous streams, and whether each is the smallest of a camera that has several.
+    pub(super) fn continuous(&self) -> impl Iterator<Item = (&LedgerId, bool)> {
+        let (smallest, others) = self.split(|stream| stream.latest.is_continuous);
+        let with_several: BTreeSet<&str> = others.iter().map(|&(ledger, _)| ledger.stream.camera()).collect();
+        let smallest = smallest
+            .into_iter()
+            .map(move |(ledger, _)| (ledger, with_several.contains(ledger.stream.camera())));
+        smallest.chain(others.into_iter().map(|(ledger, _)| (ledger, false)))
+    }
+
+    /// What fits a line of this rate while there are neither events nor requests.
+    pub(super) fn fit(&self, capacity: Option<f64>) -> Fit {
+        let (smallest, others) = self.split(|stream| stream.latest.is_continuous);
+        let mut left =
+            capacity.filter(|_| self.is_thin).map_or(f64::INFINITY, |capacity| capacity * LIVE_SHARE);
+        let mut incomplete = BTreeSet::new();
+        let mut live = 0;
+        for (place, (ledger, stream)) in smallest.iter().chain(&others).enumerate() {
+            let is_smallest = place < smallest.len();
+            if stream.rate() <= left && (is_smallest || live == smallest.len()) {
+                left -= stream.rate();
+                live += usize::from(is_smallest);
+            } else {
+                incomplete.insert(ledger.stream.camera());
+            }
+        }
+        Fit {
+            wanted: total_rate(&smallest) + total_rate(&others),
+            cameras: smallest.len(),
+            live,
+            in_full: smallest.len() - incomplete.len(),
+        }
+    }
+}
+
+fn total_rate(streams: &[(&LedgerId, &Stream)]) -> f64 {
+    streams.iter().map(|(_, stream)| stream.rate()).sum()
+}
