@@ -2,6 +2,13 @@
 
 use serde_json::{Map, Value, json};
 
+/// What a figure should be.
+#[derive(Clone, Copy)]
+pub(crate) enum Aim {
+    AtMost(f64),
+    AtLeast(f64),
+}
+
 #[derive(Default)]
 pub(crate) struct Findings {
     figures: Map<String, Value>,
@@ -20,6 +27,23 @@ impl Findings {
     pub(crate) fn at_most(&mut self, name: &str, figure: f64, limit: f64) {
         if self.note(name, figure) > limit {
             self.missed.push(format!("{name} is {figure:.2}, and may be {limit:.2}"));
+        }
+    }
+
+    /// Notes a figure as a key of the result itself. One that couldn't be measured is null, and misses any aim.
+    pub(crate) fn state(&mut self, key: &str, figure: impl Into<Option<f64>>, aim: Option<Aim>) {
+        let figure = figure.into();
+        let shown = figure.map_or_else(|| "none".to_owned(), |figure| format!("{figure:.3}"));
+        eprintln!("  {key}: {shown}");
+        self.summarize(key, json!(figure));
+        match aim {
+            Some(Aim::AtMost(limit)) if !figure.is_some_and(|figure| figure <= limit) => {
+                self.missed.push(format!("{key} is {shown}, and may be {limit:.2}"));
+            }
+            Some(Aim::AtLeast(limit)) if !figure.is_some_and(|figure| figure >= limit) => {
+                self.missed.push(format!("{key} is {shown}, and should be {limit:.2}"));
+            }
+            _ => {}
         }
     }
 

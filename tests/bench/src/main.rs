@@ -7,6 +7,7 @@ mod age;
 mod apply;
 mod archive;
 mod browser;
+mod canned_camera;
 mod coverage;
 mod cpu;
 mod events;
@@ -31,6 +32,7 @@ mod report;
 mod results;
 mod rtsp;
 mod series;
+mod shop;
 mod signing;
 mod soak;
 mod store;
@@ -55,6 +57,8 @@ enum Command {
     Wan(wan_bench::Args),
     /// An hour of a bad line: one connection that survives it, nothing durable sent twice; needs root
     Soak(soak::Args),
+    /// A shop whose eight cameras make more than its line carries: live pictures, a fetch, a takeover, a till; needs root
+    Shop(shop::Args),
     /// Recorders killed over and over, three voters, a WAN: how long the gap is; needs root
     Failover(failover::Args),
     /// CPU and memory of a camera gateway while a standby records through it, beside `ssh -L`; needs root
@@ -117,6 +121,7 @@ fn main() -> ExitCode {
     let done = match Arguments::parse().command {
         Command::Wan(args) => wan_bench::run(&args),
         Command::Soak(args) => soak::run(&args),
+        Command::Shop(args) => shop::run(&args),
         Command::Failover(args) => failover::run(&args),
         Command::Gateway(args) => gateway::run(&args),
         Command::Record(args) => record::run(&args),

@@ -120,3 +120,28 @@ fn a_hub_whose_passwords_have_changed_comes_back_whole() {
     let summary = summary("passwords --sites 20 --cameras 2 --changes 2");
     assert!(summary["figures"]["rebuild_s"].as_f64() > Some(0.0), "{summary}");
 }
+
+/// Checks what doesn't depend on the machine's speed.
+fn the_reference_shop_works(takeover: &str) {
+    let summary = summary(&format!("shop --takeover {takeover}"));
+    let figure = |key: &str| summary[key].as_f64().unwrap_or_else(|| panic!("no {key}: {summary}"));
+    for key in ["newest_picture_s_p99", "useful_share", "fetch_s", "takeover_first_share", "till_ms_p95"] {
+        assert!(figure(key) > 0.0, "{key}: {summary}");
+    }
+    assert!(figure("exportable_share_of_stored") > 0.95, "the hub stores what it can't export: {summary}");
+    assert!(figure("fetch_exported_share") >= 1.0, "the fetch lacks frames: {summary}");
+    assert!(figure("takeover_later_share") > 0.9, "the standby takes more than the line carries: {summary}");
+    assert!(figure("report_error") <= 0.01, "the report differs from the frames: {summary}");
+}
+
+#[test]
+#[ignore = "long: four minutes of a shop at its real rates; ops/test.sh --long"]
+fn a_shop_on_a_thin_line_is_fetched_from_and_taken_over_by_route() {
+    the_reference_shop_works("route");
+}
+
+#[test]
+#[ignore = "long: four minutes of a shop at its real rates; ops/test.sh --long"]
+fn a_shop_on_a_thin_line_is_fetched_from_and_taken_over_by_gateway() {
+    the_reference_shop_works("gateway");
+}

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use wire::UnixMicros;
 use wire::clock::{now, wall};
 
-use super::cameras::{self, Clip};
+use super::cameras;
 use super::site::{CatchUp, LightSite};
 use crate::fleet::site::{Hub, Site};
 use crate::latency::Latency;
@@ -86,7 +86,7 @@ impl<'a> Fleet<'a> {
             eprintln!("the simulated sites have no priority over the nodes: {error:#}");
         }
         let (runtime, camera_runtime) = (preferred_thread()?, preferred_thread()?);
-        let clip = Clip::encode()?;
+        let clip = cameras::encode_clip()?;
         let cameras = camera_runtime.block_on(async { cameras::start(clip) })?;
         let node = |address| Hub {
             address,

@@ -8,6 +8,8 @@ use super::net::{SITE_HTTP_PORT, ip, nft, run};
 pub(super) const COMMON_SUBNET: u8 = 1;
 
 pub struct Lan {
+    /// The namespace of the router, whose uplink is the device `wan`.
+    pub router: String,
     pub recorder: LanHost,
     pub cameras: LanHost,
     pub gateway: LanHost,
@@ -31,6 +33,7 @@ impl Lan {
         run("ip", &["netns", "exec", router, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"])?;
         let host = |name, host| LanHost::plug_in((router, address(1)), name, address(host));
         let lan = Self {
+            router: router.to_owned(),
             recorder: host("recorder", 10)?,
             cameras: host("cameras", 20)?,
             gateway: host("gateway", 30)?,

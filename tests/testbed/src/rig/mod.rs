@@ -6,8 +6,9 @@
 //! | [`Cables`] | all nodes in this namespace | behind a virtual cable; with a gateway, behind NAT | a site's line is cut |
 //! | [`Switches`] | each node in its own namespace | on the same switch | any machine is cut from any other |
 //! | [`EmulatedWan`] | all nodes in one namespace | behind NAT and a line with delay and rate | |
+//! | [`WiredWan`] | all nodes in one namespace | behind NAT and a virtual cable | |
 //!
-//! A [`TestStore`] gives the hub an object store.
+//! A [`TestStore`] gives the hub an object store, and a [`Modem`] makes a site's line thin.
 //!
 //! Its processes end with it, also if it is killed. Namespaces left by a killed run are removed by the next.
 
@@ -22,6 +23,7 @@ mod gateway;
 mod install;
 mod lan;
 mod machine;
+mod modem;
 mod net;
 mod network;
 mod pair;
@@ -36,6 +38,7 @@ mod site;
 mod store;
 mod switch;
 mod wait;
+mod wired;
 
 use std::path::{Path, PathBuf};
 
@@ -54,6 +57,7 @@ pub use gateway::Gateway;
 use install::Installer;
 pub use install::{authority, install_node, install_site};
 pub use lan::{Lan, LanHost};
+pub use modem::Modem;
 pub use net::ip;
 pub use network::{Network, NodePlace, Place, SitePlace};
 pub use pair::{Pair, PairPlan};
@@ -66,6 +70,7 @@ pub use site::Site;
 pub use store::{BucketKind, StoreKind, StoredObject, StoredVersion, TestStore, Weather};
 pub use switch::Switches;
 pub use wait::{eventually, wait_until};
+pub use wired::WiredWan;
 
 /// Small, since all sites and the hub may share a small disk.
 const FREE_LOW_MB: u64 = 12;

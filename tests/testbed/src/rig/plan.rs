@@ -99,7 +99,7 @@ pub enum GatewayLine {
     Lte,
 }
 
-/// Settings that tests change.
+/// Settings that tests change. The defaults are those of the product.
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub segment_s: u64,

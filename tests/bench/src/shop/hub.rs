@@ -1,0 +1,151 @@
+//! Asks the shop's keeper what it has.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use anyhow::Context;
+use api::footage::Coverage;
+use media::export::read_export_fragments;
+use serde_json::{Value, json};
+use testbed::rig::Daemon;
+use wire::UnixMicros;
+
+use super::cameras::{CAMERAS, FRAMES_PER_S, Stream, stamp_of};
+
+pub(super) const SITE: &str = "shop";
+/// It bounds the memory that an export takes.
+const EXPORTED_AT_ONCE: Duration = Duration::from_secs(120);
+/// An export that is shorter by this at both ends has no frames of a neighbouring segment.
+const MARGIN: Duration = Duration::from_millis(10);
+/// A recorder dates frames by their arrival, which a full line delays by up to this.
+pub(super) const MISDATED_MAX: Duration = Duration::from_secs(4);
+
+/// The size of each picture, by when it was taken.
+pub(super) type Pictures = BTreeMap<UnixMicros, usize>;
+
+/// The node that keeps the shop's footage.
+#[derive(Clone, Copy)]
+pub(super) struct Keeper<'a>(pub(super) &'a Daemon);
+
+/// What the keeper's metrics say of a camera, in all its streams.
+#[derive(Clone, Copy)]
+pub(super) struct Stored {
+    pub(super) newest: Option<UnixMicros>,
+    /// The bytes of complete segments.
+    pub(super) bytes: u64,
+}
+
+impl Keeper<'_> {
+    pub(super) fn stored(self) -> anyhow::Result<[Stored; CAMERAS.len()]> {
+        let metrics = self.0.metrics()?;
+        let lines =
+            metrics.lines().filter_map(|line| line.strip_prefix("holdfast_camera_")?.rsplit_once(' '));
+        let values = BTreeMap::from_iter(lines);
+        Ok(CAMERAS.map(|camera| {
+            let value = |name: &str| {
+                values
+                    .get(format!("{name}{{site=\"{SITE}\",camera=\"{camera}\"}}").as_str())?
+                    .parse::<f64>()
+                    .ok()
+            };
+            Stored {
+                newest: value("newest_held_timestamp_seconds")
+                    .map(|seconds| UnixMicros((seconds * 1e6) as i64)),
+                bytes: value("held_bytes").unwrap_or(0.0) as u64,
+            }
+        }))
+    }
+
+    /// The parts of a period that have one of these states in a stream's timeline.
+    pub(super) fn spans(
+        self,
+        camera: &str,
+        stream: Stream,
+        period: &Range<UnixMicros>,
+        states: &[&str],
+    ) -> anyhow::Result<Vec<Range<UnixMicros>>> {
+        let answer = self.0.get(&(path(camera, "coverage", stream, period) + "&summary=1"))?;
+        let coverage: Coverage = serde_json::from_value(answer)?;
+        let spans = coverage.spans.iter().filter(|span| states.contains(&span.state.as_str()));
+        Ok(spans.map(|span| span.period.from_us..span.period.to_us).collect())
+    }
+
+    /// Exports recorded spans of a stream, and reads the pictures in the files.
+    pub(super) fn export(
+        self,
+        camera: &str,
+        stream: Stream,
+        spans: &[Range<UnixMicros>],
+    ) -> anyhow::Result<Pictures> {
+        let mut pictures = Pictures::new();
+        for span in spans {
+            let mut from = span.start + MARGIN;
+            while from < span.end - MARGIN {
+                let to = (from + EXPORTED_AT_ONCE).min(span.end - MARGIN);
+                let path = path(camera, "export.mp4", stream, &(from..to)) + "&incomplete=1";
+                let file =
+                    self.0.download(&path).with_context(|| format!("export what is recorded: {path}"))?;
+                for fragment in read_export_fragments(&file.into())? {
+                    for sample in fragment?.video {
+                        let taken =
+                            stamp_of(&sample.data).context("no camera has sent an exported picture")?;
+                        pictures.insert(taken, sample.data.len());
+                    }
+                }
+                from = to;
+            }
+        }
+        Ok(pictures)
+    }
+
+    /// The pictures of a period, and some around it, that can be exported from any of these streams.
+    pub(super) fn pictures(
+        self,
+        camera: &str,
+        streams: &[Stream],
+        period: &Range<UnixMicros>,
+    ) -> anyhow::Result<Pictures> {
+        let wider = period.start - MISDATED_MAX..period.end + MISDATED_MAX;
+        let mut pictures = Pictures::new();
+        for stream in streams {
+            let spans = self.spans(camera, *stream, &wider, &["recorded"])?;
+            pictures.append(&mut self.export(camera, *stream, &spans)?);
+        }
+        Ok(pictures)
+    }
+
+    /// Prints and returns the status's problems, and how it calls each camera protected.
+    pub(super) fn status(self) -> anyhow::Result<Value> {
+        let status = self.0.get("/status")?;
+        let problems = status["problems"].as_array().context("a status has problems")?;
+        let problems = Vec::from_iter(
+            problems.iter().map(|one| json!({ "kind": one["kind"], "message": one["message"] })),
+        );
+        let protection =
+            CAMERAS.map(|camera| &status["standby_cameras"][format!("{SITE}/{camera}")]["protection"]);
+        eprintln!(
+            "  the status has {} problems, and calls the cameras {}",
+            problems.len(),
+            json!(protection)
+        );
+        problems.iter().for_each(|problem| eprintln!("    {}: {}", problem["kind"], problem["message"]));
+        Ok(json!({ "problems": problems, "protection": protection }))
+    }
+}
+
+fn path(camera: &str, what: &str, stream: Stream, period: &Range<UnixMicros>) -> String {
+    format!(
+        "/sites/{SITE}/cameras/{camera}/{what}?stream={}&from={}&to={}",
+        stream.name, period.start.0, period.end.0
+    )
+}
+
+pub(super) fn seconds(period: &Range<UnixMicros>) -> f64 {
+    period.end.since(period.start).as_secs_f64()
+}
+
+/// The share that `pictures` has of those that a camera took in a period of whole seconds.
+pub(super) fn share(pictures: &Pictures, period: &Range<UnixMicros>) -> f64 {
+    pictures.range(period.clone()).count() as f64 / (seconds(period) * FRAMES_PER_S as f64)
+}
