@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The main job on this machine: three hub nodes with a directory as their store, two sites, two simulated cameras each. A WAN is
-# cut and healed, a node is lost with its disks and replaced, a recorder is killed and taken over through a camera gateway, and
-# every frame is accounted for. Sets up and builds what it needs first.
+# thinner than its cameras, then cut and healed, a node is lost with its disks and replaced, a recorder is killed and taken over
+# through a camera gateway, and every frame is accounted for. Sets up and builds what it needs first.
 #
 #   ops/demo.sh [--for 60s | --stay] [--json] [--keep DIR]
 #

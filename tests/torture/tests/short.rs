@@ -237,6 +237,7 @@ fn a_planted_fault_is_found_in_every_scenario() {
         ("lost-packs", "false_gap"),
         ("lost-case", "case_lost"),
         ("hidden-fault", "falsely_well"),
+        ("fewer-frames", "falsely_recorded"),
     ] {
         let (held, summary) = torture(&format!("history --shrink 0 --plant {plant}"));
         assert!(!held && summary["violations"].to_string().contains(rule), "{plant}: {summary}");

@@ -115,22 +115,19 @@ impl Keeper<'_> {
         Ok(pictures)
     }
 
-    /// Prints and returns the status's problems, and how it calls each camera protected.
+    /// Prints and returns the status's problems, and what it says of the line and of each camera's protection.
     pub(super) fn status(self) -> anyhow::Result<Value> {
         let status = self.0.get("/status")?;
         let problems = status["problems"].as_array().context("a status has problems")?;
         let problems = Vec::from_iter(
             problems.iter().map(|one| json!({ "kind": one["kind"], "message": one["message"] })),
         );
-        let protection =
-            CAMERAS.map(|camera| &status["standby_cameras"][format!("{SITE}/{camera}")]["protection"]);
-        eprintln!(
-            "  the status has {} problems, and calls the cameras {}",
-            problems.len(),
-            json!(protection)
-        );
+        let protection = self.0.get(&format!("/sites/{SITE}/why"))?["protection"].take();
+        eprintln!("  the status has {} problems, and calls the cameras {protection}", problems.len());
         problems.iter().for_each(|problem| eprintln!("    {}: {}", problem["kind"], problem["message"]));
-        Ok(json!({ "problems": problems, "protection": protection }))
+        let line = &status["lines"][SITE];
+        eprintln!("  it says of the line: {line}");
+        Ok(json!({ "line": line, "problems": problems, "protection": protection }))
     }
 }
 

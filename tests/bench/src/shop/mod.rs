@@ -146,6 +146,7 @@ fn run_on<N: Network>(network: N, dir: &Path, args: &Args) -> anyhow::Result<Fin
         till,
         began,
         looks: BTreeMap::new(),
+        looks_closely: false,
         samples: Vec::new(),
     };
     let findings = measure(&mut shop, args)?;
@@ -158,12 +159,14 @@ fn measure(shop: &mut Shop<'_>, args: &Args) -> anyhow::Result<Findings> {
     let machine = MachineTicks::take();
     shop.watch(Duration::from_secs(args.warm_s))?;
     eprintln!("the calm time begins");
+    shop.looks_closely = true;
     let cpu_before = Snapshot::take(std::process::id());
     let calm = Calm::play(shop, Duration::from_secs(args.calm_s))?;
     let cpu = Snapshot::take(std::process::id()).since(&cpu_before, wall().since(calm.period.start));
     findings.summarize("status_calm", shop.keeper.status()?);
     eprintln!("fetching ten seconds");
     let fetch = Fetch::play(shop)?;
+    shop.looks_closely = false;
     let mut takeover = None;
     if args.takeover != TakeoverBy::None {
         eprintln!("killing the recorder");

@@ -4,7 +4,6 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::Context;
-use api::report::{RecordingReport, ReportedSite};
 use serde_json::json;
 use wire::UnixMicros;
 
@@ -68,24 +67,17 @@ impl Takeover {
             eprintln!("    by camera: {shares:.3?}");
             findings.summarize(&format!("{key}_by_camera"), json!(shares));
         }
-        findings.summarize("report", answer["sites"][0].clone());
-        let report: RecordingReport = serde_json::from_value(answer)?;
-        let report = report.sites.first().context("the report lacks the shop")?;
+        let report = &answer["sites"][0];
+        findings.summarize("report", report.clone());
+        let recorded_s = report["recorded_s"].as_f64().context("the report lacks the shop")?;
+        // This is what other streams have of the main streams' holes. 0.5.0 doesn't count it.
+        let instead_s = report["recorded_instead_s"].as_f64().unwrap_or(0.0);
         let all_s = seconds(&self.period) * CAMERAS.len() as f64;
         let exported = mean(&shares(start..end));
-        let reported = recorded_in_any_stream_s(report) / all_s;
+        let reported = (recorded_s + instead_s) / all_s;
         findings.state("takeover_exported_share", exported, None);
         findings.state("report_recorded_share", reported, None);
-        findings.state("report_unknown_share", report.unknown_s / all_s, None);
         findings.state("report_error", (reported - exported).abs(), Some(REPORT_ERROR));
         Ok(())
     }
-}
-
-/// The report counts main streams, and says of a gap that another stream was recorded instead.
-fn recorded_in_any_stream_s(report: &ReportedSite) -> f64 {
-    let replaced = report.gaps.iter().chain(&report.unknown).filter(|gap| gap.recorded_instead.is_some());
-    let replaced_s =
-        replaced.map(|gap| seconds(&(gap.period.from_us..gap.period.to_us)) * gap.cameras.len() as f64);
-    report.recorded_s + replaced_s.sum::<f64>()
 }

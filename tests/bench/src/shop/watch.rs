@@ -18,6 +18,8 @@ use crate::series::quantile;
 
 /// The pause between two looks at the keeper. It doesn't divide a second, so that the looks meet every phase of a fragment.
 const PAUSE: Duration = Duration::from_millis(370);
+/// The pause while no figure depends on the looks, which cost the keeper CPU time.
+const LONG_PAUSE: Duration = Duration::from_secs(3);
 const SAMPLE_EVERY: Duration = Duration::from_secs(10);
 
 /// The running shop and its hub.
@@ -33,6 +35,7 @@ pub(super) struct Shop<'a> {
     pub(super) began: UnixMicros,
     /// What the keeper had of each camera, by when it answered.
     pub(super) looks: BTreeMap<UnixMicros, [Stored; CAMERAS.len()]>,
+    pub(super) looks_closely: bool,
     pub(super) samples: Vec<Sample>,
 }
 
@@ -86,8 +89,12 @@ impl Shop<'_> {
                 return Ok(true);
             }
             self.line.advance()?;
-            let stored = self.keeper.stored()?;
-            self.looks.insert(wall(), stored);
+            let is_overdue =
+                self.looks.last_key_value().is_none_or(|(at, _)| wall().since(*at) >= LONG_PAUSE);
+            if self.looks_closely || is_overdue {
+                let stored = self.keeper.stored()?;
+                self.looks.insert(wall(), stored);
+            }
             self.sample_if_due()?;
             std::thread::sleep(PAUSE);
         }

@@ -17,7 +17,7 @@ use wire::{RangeSet, StreamId, UnixMicros};
 use super::node_loss::NodeLoss;
 use super::show::ProgressDisplay;
 use super::stored::StoreReader;
-use super::{KILLED_SITE, Lag, Outcome};
+use super::{Cut, KILLED_SITE, Lag, Outcome};
 
 #[derive(Default)]
 pub(super) struct Account {
@@ -204,7 +204,7 @@ impl Account {
         Ok((lag, bytes))
     }
 
-    pub(super) fn outcome(self, cut: Duration, reconciled: Duration, lag: Lag, bytes_sent: u64) -> Outcome {
+    pub(super) fn outcome(self, cut: Cut, lag: Lag, bytes_sent: u64) -> Outcome {
         let (sites, hub) = (self.at_sites, self.at_hub);
         Outcome {
             cameras: self.cameras,
@@ -218,8 +218,9 @@ impl Account {
             failover_gap_ms: percentiles(&self.failover_gaps),
             gaps_unexplained: self.unexplained,
             audio_frames_wrong: sites.audio_wrong + hub.audio_wrong,
-            wan_cut_s: rounded(cut),
-            reconcile_s: rounded(reconciled),
+            wan_thin_s: rounded(cut.from.since(cut.thin_from)),
+            wan_cut_s: rounded(cut.to.since(cut.from)),
+            reconcile_s: rounded(cut.reconciled),
             live_lag_ms: lag,
             bytes_at_sites: self.bytes_at_sites,
             bytes_sent,
@@ -260,6 +261,7 @@ pub(super) fn print(outcome: &Outcome) {
         "hub node lost         one of {} with its disks, reported after {:.1} s, its site moved after {:.1} s",
         outcome.nodes, outcome.node_loss_told_s, outcome.site_moved_s
     );
+    println!("WAN thin              {:.1} s", outcome.wan_thin_s);
     println!("WAN cut               {:.1} s", outcome.wan_cut_s);
     println!("hub complete after    {:.1} s", outcome.reconcile_s);
     println!("live lag              p50 {} ms, p99 {} ms", outcome.live_lag_ms.p50, outcome.live_lag_ms.p99);

@@ -1,5 +1,5 @@
-//! The demo: runs two sites with two cameras each and a hub of three nodes with a directory as its store on this machine, cuts
-//! the WAN, loses a node with its disks, kills a recorder, and finally compares every frame.
+//! The demo: runs two sites with two cameras each and a hub of three nodes with a directory as its store on this machine, slows
+//! down and cuts a WAN, loses a node with its disks, kills a recorder, and finally compares every frame.
 
 mod account;
 mod node_loss;
@@ -15,7 +15,7 @@ use ops::duration;
 use serde::Serialize;
 use serde_json::{Value, json};
 use testbed::rig::{
-    CameraPlan, GatewayLine, Rig, RigPlan, Settings, SiteSpec, StoreKind, TestStore, wait_until,
+    CameraPlan, GatewayLine, Modem, Rig, RigPlan, Settings, SiteSpec, StoreKind, TestStore, wait_until,
 };
 use wire::{SiteId, UnixMicros};
 
@@ -64,7 +64,9 @@ struct Outcome {
     gaps_unexplained: u64,
     /// Audio frames missing or altered on either side.
     audio_frames_wrong: u64,
-    /// How long the WAN of one site was cut.
+    /// How long the WAN of one site carried less than its cameras made.
+    wan_thin_s: f64,
+    /// How long that WAN was cut afterwards.
     wan_cut_s: f64,
     /// Time after the WAN cut until the hub had everything recorded before.
     reconcile_s: f64,
@@ -163,16 +165,19 @@ struct Demo {
     began: Instant,
 }
 
-/// When the WAN was cut and restored, and how long the hub needed to catch up.
+/// When the WAN turned thin, was cut and was restored, and how long the hub needed to catch up.
 #[derive(Clone, Copy)]
 struct Cut {
+    thin_from: UnixMicros,
     from: UnixMicros,
     to: UnixMicros,
     reconciled: Duration,
 }
 
-/// The site whose WAN is cut.
+/// The site whose WAN is first thin, and then cut.
 const CUT_SITE: usize = 1;
+/// The thin line has room for one of the two cameras, which make 800 kbit/s each.
+const THIN_KBIT: u32 = 1100;
 /// The site whose recorder is killed.
 const KILLED_SITE: usize = 0;
 /// How long the standby records before the killed recorder is restarted.
@@ -196,9 +201,8 @@ impl Demo {
         let recording = || all_recording(rig);
         wait_until("all cameras are recorded at the hub", Duration::from_secs(60), recording)?;
         self.began = wire::clock::now();
-        // The cut takes a quarter of the time. By its end, the node that is lost has stored some footage.
+        // The thin line and the cut take a quarter of the time each. By then, the node that is lost has stored some footage.
         let quarter = length.unwrap_or(if args.stay { LENGTH_MIN } else { 2 * LENGTH_MIN }) / 4;
-        self.watch(rig, quarter / 2, "")?;
         let cut = self.cut(rig, quarter)?;
         let loss = node_loss::play(rig, &self.show, self.began)?;
         let outage = self.fail_over(rig)?;
@@ -228,25 +232,34 @@ impl Demo {
         account.add_export(export);
         account.add_unexplained(unexplained);
         let (lag, bytes_sent) = links?;
-        Ok(account.outcome(cut.to.since(cut.from), cut.reconciled, lag, bytes_sent))
+        Ok(account.outcome(cut, lag, bytes_sent))
     }
 
+    /// Makes a WAN thin for `length`, cuts it for as long, and waits until the hub has caught up with both.
     fn cut(&mut self, rig: &Rig, length: Duration) -> anyhow::Result<Cut> {
         let site = &rig.sites[CUT_SITE];
+        self.show.say(&format!(
+            "slowing the WAN of {} to {THIN_KBIT} kbit/s, less than its cameras make",
+            site.id
+        ));
+        let thin_from = wire::clock::wall();
+        let modem = Modem::install(&site.cable.namespace, "wan", THIN_KBIT)?;
+        self.watch(rig, length, "WAN thin")?;
         self.show.say(&format!("cutting the WAN of {}; it keeps recording", site.id));
         let from = wire::clock::wall();
         site.cable.cut()?;
+        modem.remove()?;
         self.watch(rig, length, "WAN cut")?;
         site.cable.heal()?;
         let to = wire::clock::wall();
         self.show.say(&format!("restored the WAN of {}; the hub is catching up", site.id));
         let equal = || {
             self.show.draw(rig, self.began, "healing");
-            all_acked(rig, from, to)
+            all_acked(rig, thin_from, to)
         };
         let reconciled = wait_until("the hub has all of the cut", RECONCILE_MAX, equal)?;
         self.show.say(&format!("the hub has everything after {:.1} s", reconciled.as_secs_f64()));
-        Ok(Cut { from, to, reconciled })
+        Ok(Cut { thin_from, from, to, reconciled })
     }
 
     /// Kills a site's recorder, waits for the standby, and restarts the recorder. Returns when it was dead.

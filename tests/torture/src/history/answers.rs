@@ -118,7 +118,9 @@ impl<N: Lines> Player<N> {
 
     fn status(&self, node: usize) -> Answer {
         let faults = self.stage.faults.iter().filter(|(fault, _)| match fault {
-            Fault::OneWayCut(..) => false, // it may have no effect at all
+            Fault::OneWayCut(..) => false,       // it may have no effect at all
+            Fault::ChangingLine { .. } => false, // on average it carries the camera
+            Fault::ThinLine { site, .. } => self.must_know_thin_line(self.stage.cameras_of(*site)),
             _ if matches!(fault.subject(), Some(Machine::Site(site)) if self.sites[site].is_gone) => false,
             Fault::FullDisk(machine) => !super::disks::has_room(self.stage.daemon(*machine)),
             _ => true,
@@ -139,6 +141,15 @@ impl<N: Lines> Player<N> {
             ),
             None => Answer::Right,
         }
+    }
+
+    /// Only a recorder that has been sending for a while can tell, and a line that was accepted is no problem.
+    fn must_know_thin_line(&self, site: usize) -> bool {
+        let since = (wire::clock::wall() - NOTICED_WITHIN).0;
+        self.past.is_calm_since(since)
+            && self.stage.daemons().all(|daemon| daemon.is_current())
+            && !self.sites[site].is_gone
+            && !self.past.accepted_lines.contains(&site)
     }
 
     /// The hub may have lost all that it knew of a stolen recorder, and will never be told again.

@@ -58,6 +58,13 @@ impl<N: Lines> Player<N> {
                 }) {
                     self.violate(Rule::FiguresDiffer, format!("{error:#}"));
                 }
+                if !self.sites[site].is_gone {
+                    let count = || self.count_reported_frames(node, site, range);
+                    match eventually("what is reported has its frames", FIGURES_AGREE_WITHIN, count) {
+                        Ok(()) => self.count("reports"),
+                        Err(error) => self.violate(Rule::FalselyRecorded, format!("{error:#}")),
+                    }
+                }
             }
             (0..self.cases.len()).for_each(|case| self.demand(|player| player.case(node, case)));
             self.demand(|player| player.holds(node));

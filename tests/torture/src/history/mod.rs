@@ -4,6 +4,7 @@ mod access;
 mod answers;
 mod disks;
 mod ending;
+mod frames;
 mod holds;
 mod misdated;
 mod model;

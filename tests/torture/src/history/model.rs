@@ -104,6 +104,8 @@ pub(super) enum Rule {
     FalseRefusal,
     /// A status has no problem during a fault.
     FalselyWell,
+    /// The report calls more time recorded than there are frames for.
+    FalselyRecorded,
     FiguresDiffer,
     /// A site's installer gets bytes that nobody has sent to it.
     WrongPackage,

@@ -166,6 +166,7 @@ impl<N: Lines> Player<N> {
                 drop(node.holdfast(&format!("case delete {}", self.cases.first().context("no case")?.id))?)
             }
             Plant::HiddenFault => self.hidden_since = Some(wire::clock::now()),
+            Plant::FewerFrames => {} // the cameras were set up that way
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! What the machines of a history have been through.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::model::Time;
 use super::plan::Machine;
@@ -18,6 +18,8 @@ pub(super) struct Past {
     pub(super) node_went_back: Option<(Time, Time)>,
     /// The control log may have gone back, so the hub may want a review and suspend deletion.
     pub(super) may_be_restored: bool,
+    /// The sites whose lines an operator may have accepted as too thin.
+    pub(super) accepted_lines: BTreeSet<usize>,
     /// A rebuilt node has a configuration of its own making.
     pub(super) is_rebuilt: bool,
 }

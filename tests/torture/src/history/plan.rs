@@ -91,6 +91,16 @@ pub(super) enum Fault {
         site: usize,
         hours: i32,
     },
+    /// A site's uplink carries less than its camera makes. Its machine may have a fault of its own meanwhile.
+    ThinLine {
+        site: usize,
+        kbit: u32,
+    },
+    /// A site's uplink alternates between such a rate and one with room to spare.
+    ChangingLine {
+        site: usize,
+        kbit: u32,
+    },
 }
 
 /// Whose copy of a site's footage is meant.
@@ -212,9 +222,16 @@ pub(super) enum Plant {
     LostCase,
     /// A fault shows in no status
     HiddenFault,
+    /// Recordings lack every fifth frame
+    FewerFrames,
 }
 
 impl Layout {
+    /// The site whose line and camera this one uses.
+    pub(super) fn building_of(self, site: usize) -> usize {
+        if self.pair_and_gateway && site == 1 { 0 } else { site }
+    }
+
     pub(super) fn machines(self) -> impl Iterator<Item = Machine> {
         (0..self.nodes).map(Machine::Node).chain((0..SITES).map(Machine::Site))
     }
@@ -239,6 +256,15 @@ impl Fault {
             Self::HungDisk { site } | Self::ReadOnlyDisk { site } => Some(Machine::Site(site)),
             Self::BootWithWrongClock { site, .. } => Some(Machine::Site(site)),
             Self::ClocksJump { .. } | Self::StoreAway => None,
+            Self::ThinLine { .. } | Self::ChangingLine { .. } => None,
+        }
+    }
+
+    /// The site whose line it slows down.
+    pub(super) fn slowed_site(self) -> Option<usize> {
+        match self {
+            Self::ThinLine { site, .. } | Self::ChangingLine { site, .. } => Some(site),
+            _ => None,
         }
     }
 
@@ -248,6 +274,10 @@ impl Fault {
 
     /// Two faults of one thing can't be told apart, or undone separately.
     pub(super) fn collides_with(self, other: Self) -> bool {
+        if self.slowed_site().is_some() || other.slowed_site().is_some() {
+            // Two sites may share a line.
+            return self.slowed_site().is_some() && other.slowed_site().is_some();
+        }
         match (self.subject(), other.subject()) {
             (None, None) => (self == Self::StoreAway) == (other == Self::StoreAway),
             (None, _) | (_, None) => self.sets_clock_of_a_site() && other.sets_clock_of_a_site(),

@@ -117,6 +117,7 @@ impl<N: Lines> Player<N> {
             }
             let round = wire::clock::now();
             self.stage.restart_ended();
+            self.stage.change_line()?;
             self.note_faults();
             self.install_packages();
             self.ask_a_node();

@@ -10,6 +10,8 @@ const FAULTS_AT_ONCE_MAX: usize = 2;
 const FIRST_STEP_S: u32 = 8;
 /// An hour behind, further behind or ahead than footage is kept, and back in the 1970s.
 const BOOT_ERRORS_H: [i32; 4] = [-1, -960, 960, -480_000];
+/// Each carries the heartbeats, but not the camera.
+const THIN_LINES_KBIT: [u32; 3] = [150, 220, 300];
 
 impl Machine {
     fn random(layout: Layout, chance: &mut impl Rng) -> Self {
@@ -25,7 +27,7 @@ impl Fault {
         let (site, node) = (chance.random_range(0..SITES), chance.random_range(0..layout.nodes));
         let (one, other) = (Machine::random(layout, chance), Machine::random(layout, chance));
         let can_cut = !layout.pair_and_gateway || matches!(one, Machine::Site(_));
-        match chance.random_range(0..52) {
+        match chance.random_range(0..60) {
             0..8 => Some(Self::Kill(one)),
             8..12 => Some(Self::Pause(one)),
             12..16 => Some(Self::FullDisk(one)),
@@ -37,6 +39,8 @@ impl Fault {
             34..37 => Some(Self::HungDisk { site }),
             37..40 => Some(Self::ReadOnlyDisk { site }),
             40..44 => Some(Self::BootWithWrongClock { site, hours: *BOOT_ERRORS_H.choose(chance)? }),
+            44..48 => Some(Self::ThinLine { site, kbit: *THIN_LINES_KBIT.choose(chance)? }),
+            48..52 => Some(Self::ChangingLine { site, kbit: *THIN_LINES_KBIT.choose(chance)? }),
             _ => layout.store.then_some(Self::StoreAway),
         }
     }
@@ -88,6 +92,8 @@ impl What {
                     | Fault::HungDisk { .. }
                     | Fault::ReadOnlyDisk { .. }
                     | Fault::BootWithWrongClock { .. }
+                    | Fault::ThinLine { .. }
+                    | Fault::ChangingLine { .. }
             ),
             Self::Do { operation, .. } => matches!(
                 operation,
@@ -124,7 +130,7 @@ impl Draft {
         self.steps.push(Step { at_s: at_s.min(self.seconds), what: What::Do { operation, via } });
     }
 
-    /// Often with a reboot in its course.
+    /// Often with a reboot in its course, or on a slow line with a takeover.
     fn add_fault(&mut self, at_s: u32, chance: &mut impl Rng) {
         self.lasting.retain(|(_, until_s)| *until_s > at_s);
         let has_room = |fault: &Fault| {
@@ -133,10 +139,20 @@ impl Draft {
                 && self.lasting.iter().all(|(other, _)| !other.collides_with(*fault))
         };
         let Some(fault) = Fault::random(self.layout, chance).filter(has_room) else { return };
-        let for_s = chance.random_range(3..45).min(self.seconds - at_s);
+        let lengths_s = if fault.slowed_site().is_some() { 20..70 } else { 3..45 };
+        let for_s = chance.random_range(lengths_s).min(self.seconds - at_s);
         self.lasting.push((fault, at_s + for_s));
         self.steps.push(Step { at_s, what: What::Break { fault, for_s } });
-        if chance.random_bool(if matches!(fault, Fault::ClocksJump { .. }) { 0.8 } else { 0.25 }) {
+        if let Some(site) = fault.slowed_site()
+            && self.lasting.len() < FAULTS_AT_ONCE_MAX
+            && chance.random_bool(0.7)
+        {
+            let fault = Fault::Kill(Machine::Site(site));
+            let after_s = chance.random_range(0..=for_s / 2);
+            self.lasting.push((fault, at_s + for_s));
+            self.steps
+                .push(Step { at_s: at_s + after_s, what: What::Break { fault, for_s: for_s - after_s } });
+        } else if chance.random_bool(if matches!(fault, Fault::ClocksJump { .. }) { 0.8 } else { 0.25 }) {
             let subject = fault.subject().filter(|_| chance.random_bool(0.6));
             let machine = subject.unwrap_or_else(|| Machine::random(self.layout, chance));
             self.add(at_s + chance.random_range(0..for_s), Operation::Reboot(machine), chance);
@@ -233,9 +249,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn forty_seeds_break_the_disks_and_clocks_of_sites() {
+    fn forty_seeds_break_the_disks_clocks_and_lines_of_sites() {
         let all: String = (1..=40).map(|seed| History::random(seed, 180).to_string()).collect();
-        for fault in ["hung_disk", "read_only_disk", "boot_with_wrong_clock"] {
+        for fault in ["hung_disk", "read_only_disk", "boot_with_wrong_clock", "thin_line", "changing_line"] {
             assert!(all.matches(fault).count() >= 8, "{fault}: {}", all.matches(fault).count());
         }
     }

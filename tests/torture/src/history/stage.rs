@@ -10,17 +10,23 @@ use anyhow::{Context, ensure};
 use holdfast_tests::clock::Clock;
 use holdfast_tests::scene::{PATIENCE, STANDBY, site};
 use testbed::rig::{
-    BucketKind, Cables, CameraPlan, Daemon, GatewayLine, Network, Pair, Rig, RigPlan, Share, StoreKind,
-    Switches, TestStore, Timeouts, eventually, wait_until,
+    BucketKind, Cables, CameraPlan, Daemon, GatewayLine, Modem, Network, Pair, Rig, RigPlan, Share,
+    StoreKind, Switches, TestStore, Timeouts, eventually, wait_until,
 };
 
 use super::disks::{self, Disks, FREE_LOW_MB};
 use super::model::{SECOND, Time};
-use super::plan::{Fault, History, Layout, Machine, Operation, SITES, What};
+use super::plan::{Fault, History, Layout, Machine, Operation, Plant, SITES, What};
 
 pub(super) const CAMERA: &str = "till";
+pub(super) const FRAMES_PER_S: i64 = 5;
 /// Little, so that several histories can play at once.
-const CAMERA_SPEC: &str = "codec=h264,size=64x48,fps=5,gop=5,kbit=40";
+const SMALL_CAMERA: &str = "size=64x48,kbit=40";
+/// The camera behind a line that turns slow. It makes far more than the heartbeats, so that a line can carry only those.
+const LARGE_CAMERA: &str = "size=384x216,kbit=400";
+/// A changing line has this rate in every second turn.
+const ROOMY_KBIT: u32 = 2000;
+const LINE_TURN_S: u64 = 8;
 /// 86 s. Histories shorten retentions, so expired footage stays locked in any case.
 pub(super) const LOCK: &str = "lock_days = 0.001\nlock_past_retention = true";
 /// Shorter than what the clocks jump by.
@@ -31,6 +37,7 @@ const START: Duration = Duration::from_secs(60);
 pub(super) trait Lines: Network + Sized {
     fn cut(stage: &Stage<Self>, deaf: Machine, to: Option<Machine>) -> anyhow::Result<()>;
     fn heal(stage: &Stage<Self>) -> anyhow::Result<()>;
+    fn slow_down(stage: &Stage<Self>, site: usize, kbit: u32) -> anyhow::Result<Modem>;
 }
 
 impl Lines for Switches {
@@ -47,6 +54,10 @@ impl Lines for Switches {
     fn heal(stage: &Stage<Self>) -> anyhow::Result<()> {
         stage.daemons().try_for_each(Daemon::heal)
     }
+
+    fn slow_down(stage: &Stage<Self>, site: usize, kbit: u32) -> anyhow::Result<Modem> {
+        Modem::install(stage.sites[site].namespace.as_deref().context("a site has a namespace")?, "lan", kbit)
+    }
 }
 
 impl Lines for Cables {
@@ -58,6 +69,10 @@ impl Lines for Cables {
     fn heal(stage: &Stage<Self>) -> anyhow::Result<()> {
         stage.sites.iter().for_each(|site| drop(site.cable.heal())); // it fails where nothing is cut
         Ok(())
+    }
+
+    fn slow_down(stage: &Stage<Self>, site: usize, kbit: u32) -> anyhow::Result<Modem> {
+        Modem::install(&stage.sites[site].cable.namespace, "wan", kbit)
     }
 }
 
@@ -73,6 +88,8 @@ pub(super) struct Stage<N: Network> {
     clocks: BTreeMap<Machine, Clock>,
     /// Those that last, with the time at which each began.
     pub(super) faults: Vec<(Fault, std::time::Instant)>,
+    /// The modem of the line that is slow now.
+    modem: Option<Modem>,
     /// When the last fault ended, by the wall clock.
     pub(super) mended_at: Time,
     /// Machines that are gone for good.
@@ -96,7 +113,8 @@ impl<N: Lines> Stage<N> {
         let layout = history.layout;
         let dir = tempfile::Builder::new().prefix("holdfast-history-").tempdir().context("make a folder")?;
         let sites = (0..SITES).map(|number| {
-            let site = site(&format!("shop-{number}"), vec![CameraPlan::new(CAMERA, CAMERA_SPEC)]);
+            let site =
+                site(&format!("shop-{number}"), vec![CameraPlan::new(CAMERA, camera_spec(history, number))]);
             match number {
                 1 if layout.pair_and_gateway => site.beside_first(),
                 2 if layout.pair_and_gateway => site.with_gateway(GatewayLine::Wan),
@@ -130,6 +148,7 @@ impl<N: Lines> Stage<N> {
             store,
             clocks: BTreeMap::new(),
             faults: Vec::new(),
+            modem: None,
             mended_at: Time::MIN,
             retired: Vec::new(),
             boots: BTreeMap::new(),
@@ -244,7 +263,7 @@ impl<N: Lines> Stage<N> {
 
     /// The site whose camera server this one records.
     pub(super) fn cameras_of(&self, site: usize) -> usize {
-        if self.layout.pair_and_gateway && site == 1 { 0 } else { site }
+        self.layout.building_of(site)
     }
 
     pub(super) fn daemon(&self, machine: Machine) -> &Daemon {
@@ -362,6 +381,9 @@ impl<N: Lines> Stage<N> {
             Fault::CutOff(_) | Fault::OneWayCut(..) => self.apply_cuts()?,
             Fault::WrongClock { .. } | Fault::ClocksJump { .. } => self.set_clocks()?,
             Fault::StoreAway => self.store.as_ref().context("there is no store")?.take_away()?,
+            Fault::ThinLine { site, kbit } | Fault::ChangingLine { site, kbit } => {
+                self.modem = Some(N::slow_down(self, site, kbit)?);
+            }
         }
         Ok(true)
     }
@@ -385,8 +407,22 @@ impl<N: Lines> Stage<N> {
             Fault::CutOff(_) | Fault::OneWayCut(..) => self.apply_cuts()?,
             Fault::WrongClock { .. } | Fault::ClocksJump { .. } => self.set_clocks()?,
             Fault::StoreAway => self.store.as_ref().context("there is no store")?.bring_back()?,
+            Fault::ThinLine { .. } | Fault::ChangingLine { .. } => {
+                self.modem.take().context("no line is slow")?.remove()?;
+            }
         }
         self.mended_at = wire::clock::wall().0;
+        Ok(())
+    }
+
+    /// Gives a changing line the rate of its present turn.
+    pub(super) fn change_line(&self) -> anyhow::Result<()> {
+        for (fault, since) in &self.faults {
+            if let (Fault::ChangingLine { kbit, .. }, Some(modem)) = (fault, &self.modem) {
+                let is_thin = (since.elapsed().as_secs() / LINE_TURN_S).is_multiple_of(2);
+                modem.set_rate(if is_thin { *kbit } else { ROOMY_KBIT })?;
+            }
+        }
         Ok(())
     }
 
@@ -451,6 +487,18 @@ impl<N: Lines> Stage<N> {
         self.disks.keep_copies();
         eprintln!("the logs and a copy of each disk are kept in {}", self.dir.path().display());
     }
+}
+
+/// The camera server's settings for a site's camera.
+fn camera_spec(history: &History, site: usize) -> String {
+    let mut slowed = history.steps.iter().filter_map(|step| match step.what {
+        What::Break { fault, .. } => fault.slowed_site(),
+        _ => None,
+    });
+    let is_slowed = slowed.any(|slowed| history.layout.building_of(slowed) == site);
+    let lacks_frames = history.steps.iter().any(|step| step.what == What::Plant(Plant::FewerFrames));
+    let fps = FRAMES_PER_S - i64::from(lacks_frames);
+    format!("codec=h264,fps={fps},gop={fps},{}", if is_slowed { LARGE_CAMERA } else { SMALL_CAMERA })
 }
 
 pub(super) fn empty(folder: &Path) -> anyhow::Result<()> {
