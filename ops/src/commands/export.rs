@@ -13,6 +13,7 @@ use wire::UnixMicros;
 
 use super::camera::{CameraArgs, SelectedStream};
 use super::common::CommonArgs;
+use super::export_advice::Advice;
 use super::part_file::PartFile;
 use super::range::Range;
 use super::target;
@@ -72,7 +73,8 @@ fn export(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
     let mut part = PartFile::begin(&args.output, args.force)?;
     let camera = args.camera.choose(&target)?;
     let range = range.at_site(&camera.site, &target, clock);
-    download(&target, &camera, range, args, &mut part).map_err(|error| explain(error, range, clock))?;
+    download(&target, &camera, range, args, &mut part)
+        .map_err(|error| explain(error, (&target, &camera), range, clock))?;
 
     // Only a verified file gets the requested name.
     let (report, bytes) = verify::check(part.path())?;
@@ -96,6 +98,10 @@ fn export(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
         }
         if report.gaps.iter().any(|gap| matches!(gap.state.as_str(), "tail" | "arriving" | "pending")) {
             eprintln!("Some footage has not arrived yet; export again later to get it.");
+        }
+        if !report.gaps.is_empty() {
+            let states = report.gaps.iter().map(|gap| gap.state.as_str());
+            Advice::ask(&target, &camera, range, states).lines().for_each(|line| eprintln!("{line}"));
         }
         return Ok(true);
     }
@@ -156,19 +162,28 @@ fn save(
     file.finish().map(drop).context(writing)
 }
 
-/// If there is no footage, shows the gaps from the daemon's answer.
-fn explain(error: anyhow::Error, (from, to): (UnixMicros, UnixMicros), clock: &Clock) -> anyhow::Error {
+/// If there is no footage, shows the gaps from the daemon's answer, and the ways to get it.
+fn explain(
+    error: anyhow::Error,
+    (target, camera): (&Client, &SelectedStream),
+    (from, to): (UnixMicros, UnixMicros),
+    clock: &Clock,
+) -> anyhow::Error {
     let coverage = error.downcast_ref::<ApiError>().and_then(|refused| refused.coverage.as_ref());
     let Some(coverage) = coverage else { return error };
     let table = coverage::table(&coverage.spans, clock).render(false);
+    let advice =
+        Advice::ask(target, camera, (from, to), coverage.spans.iter().map(|span| span.state.as_str()));
     let what = match coverage.elsewhere_s > 0.0 {
         true if coverage.recorded_s > 0.0 => {
             "a hub node is down; wait for it, or export the rest with --incomplete"
         }
+        _ if advice.has_other_stream() => "this range is here only in another stream of the camera",
         true => "a hub node is down, and no other has footage of this range",
         false => "there is no footage to export in this range",
     };
-    anyhow::anyhow!("{what}: {}\n{}", clock.heading(from, to), table.trim_end())
+    let lines = Vec::from_iter([table.trim_end().to_owned()].into_iter().chain(advice.lines()));
+    anyhow::anyhow!("{what}: {}\n{}", clock.heading(from, to), lines.join("\n"))
 }
 
 fn progress(length: Option<u64>) -> ProgressBar {

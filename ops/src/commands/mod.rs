@@ -20,6 +20,7 @@ pub mod drill;
 pub mod encryption;
 pub mod events;
 pub mod export;
+mod export_advice;
 pub mod fetch;
 pub mod fleet;
 pub mod gaps;

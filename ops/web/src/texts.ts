@@ -129,6 +129,7 @@ export const t = {
     recorded: 'Recorded at the site',
     standby: 'Recorded by the standby',
     ...sources.bar,
+    stand_in: 'Here in lower quality',
     at_site: 'Kept at the site',
     arriving: 'Still to arrive',
     /** Both of these, which look the same. */

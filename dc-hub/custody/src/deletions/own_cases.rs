@@ -41,6 +41,10 @@ impl Deletions {
         if !is_maker(&state.accounts().principal(by), &job) || !job.streams.iter().all(is_kept) {
             return false;
         }
+        // Only the requested streams are checked below.
+        if job.files.iter().any(|file| file.stand_in.is_some()) {
+            return false;
+        }
         let view = self.view.clone();
         let has_all = move || job.streams.iter().all(|stream| has_footage(&view, &job, stream));
         tokio::task::spawn_blocking(has_all).await.unwrap_or(false)

@@ -50,6 +50,9 @@ pub struct CreateArgs {
     /// Leave out what is on a hub node that is down, instead of refusing; the files are marked as incomplete
     #[arg(long)]
     incomplete: bool,
+    /// Where the main stream lacks footage that another stream has, such as the sub stream, add a file of that one
+    #[arg(long)]
+    other_streams: bool,
     /// Download the case as this ZIP file when it is ready
     #[arg(short, long = "output", value_name = "FILE")]
     output: Option<PathBuf>,
@@ -80,6 +83,9 @@ impl CreateArgs {
             bail!("{} runs a release without cases: update it. No hold was placed", daemon.base());
         }
         eprintln!("{}", clean(&created.message));
+        if self.other_streams && !job.other_streams {
+            eprintln!("note: {} runs a release that adds no other streams: update it", daemon.base());
+        }
         let job = wait_for(&daemon, job)?;
         let mut text = show::case(&job, &clock);
         if let Some((part, output)) = part.zip(output) {
@@ -118,6 +124,7 @@ impl CreateArgs {
             clips: self.clips.iter().map(clip).collect::<anyhow::Result<_>>()?,
             stills: Vec::new(),
             stream: None,
+            other_streams: self.other_streams,
             from_us,
             to_us,
             incomplete: self.incomplete,

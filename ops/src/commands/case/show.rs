@@ -70,13 +70,11 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
     job.authorities.iter().for_each(|fingerprint| fact("authority", cell(fingerprint)));
     let mut text = facts.render(colours());
     for part in job.parts() {
-        match job.files.iter().find(|file| part.has(file)) {
-            Some(one) => text += &file(job, one, clock),
-            None if job.state == JobState::Done => {
-                text += &format!("\n{} has no file: {}\n", clean(&job.part_title(&part)), job.why_no_file())
-            }
-            None => {}
+        let mut own = job.files.iter().filter(|file| part.has(file)).peekable();
+        if own.peek().is_none() && job.state == JobState::Done {
+            text += &format!("\n{} has no file: {}\n", clean(&job.part_title(&part)), job.why_no_file());
         }
+        text.extend(own.map(|one| file(job, one, clock)));
     }
     for still in job.still_files() {
         text += &format!("\n{}\n  SHA-256  {}\n", clean(&still.name), clean(&still.sha256));
@@ -97,6 +95,7 @@ fn file(job: &Job, file: &ExportedFile, clock: &Clock) -> String {
     if let Some(clip) = file.clip.and_then(|index| job.clips.get(index)) {
         fact("clip", cell(format!("{} {}", clock.show_range(clip.from_us, clip.to_us), clip.note)));
     }
+    file.stand_in_note().iter().for_each(|note| fact("stream", cell(note)));
     file.sha256.iter().for_each(|sha256| fact("SHA-256", cell(sha256)));
     if let Some(check) = &file.check {
         let verdict = match check.verdict {

@@ -5,7 +5,7 @@
   /** The spans that the key explains. Rare states are listed only while some span has them. */
   let { spans }: { spans: { state: string }[] } = $props();
   const usual = ['standby', 'arriving', 'unknown', 'missing'] as const;
-  const rare = ['partner', 'card', 'elsewhere', 'locked'] as const;
+  const rare = ['partner', 'card', 'stand_in', 'elsewhere', 'locked'] as const;
   const states = $derived([...usual, ...rare.filter((state) => spans.some((span) => span.state === state))]);
 </script>
 

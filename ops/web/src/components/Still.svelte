@@ -46,8 +46,8 @@
   // The latest picture counts as live. The fragment only makes it another address.
   const url = $derived(
     !atUs && session.mayBeLiveOnly
-      ? `${href(cameraUrl(site, camera, 'still'), { width })}#${recentUs}`
-      : href(cameraUrl(site, camera, 'still'), { at: atUs ?? recentUs, width }),
+      ? `${href(cameraUrl(site, camera, 'still'), { width, other_streams: 1 })}#${recentUs}`
+      : href(cameraUrl(site, camera, 'still'), { at: atUs ?? recentUs, width, other_streams: 1 }),
   );
   let dueUs = Infinity;
 

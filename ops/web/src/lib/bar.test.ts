@@ -33,6 +33,14 @@ test('a crowded bar has few elements, and loses no gap', () => {
   expect(paths.get('gap')?.match(/M/g)).toHaveLength(100);
 });
 
+test('the nearest footage may be in another stream', () => {
+  const spans = spansOf({
+    spans: [{ state: 'arriving', from_us: 0, to_us: 60 * SECOND }],
+    stand_ins: [{ stream: 'sub', from_us: 20 * SECOND, to_us: 30 * SECOND }],
+  });
+  expect(nearestFootage(spans, 0, 90 * SECOND, 0)).toBe(20.5 * SECOND);
+});
+
 test('the nearest footage is beyond all adjoining spans without a picture', () => {
   const seconds = (state: BarSpan['state'], from: number, to: number) => span(state, from * SECOND, to * SECOND);
   const spans = [seconds('expired', 0, 10), seconds('missing', 20, 30), seconds('at_site', 30, 40)];

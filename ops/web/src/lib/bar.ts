@@ -4,8 +4,10 @@ import { DAY, HOUR, MINUTE, SECOND } from './time';
 export interface BarSpan {
   from_us: number;
   to_us: number;
-  state: Schemas['BarState'] | Schemas['FootageSource'];
+  state: Schemas['BarState'] | Schemas['FootageSource'] | 'stand_in';
   time_error_us?: number | null;
+  /** With `stand_in`: the stream that has this time. Another span says why the main stream doesn't. */
+  stream?: string;
 }
 
 /** Whose footage it is, if not the site's own. */
@@ -15,16 +17,25 @@ export const isOtherSource = (state?: string): state is OtherSource =>
   state === 'standby' || state === 'partner' || state === 'card';
 
 /** Whether there is footage that can be played. */
-export const isPlayable = (state: BarSpan['state'] | 'recorded') => state === 'recorded' || isOtherSource(state);
+export const isPlayable = (state: BarSpan['state'] | 'recorded') =>
+  state === 'recorded' || state === 'stand_in' || isOtherSource(state);
+
+/** Whether the footage is at the site, be it by policy or as backlog. */
+export const isAtSite = (state: string) => state === 'at_site' || state === 'arriving';
 
 /** Pictures of a standby and of a partner have the yellow frame. */
 export const isFramed = (state?: string) => state === 'standby' || state === 'partner';
 
 /** All that is drawn on a bar. What is absent comes first, so that it is found first. */
-export function spansOf({ spans, sources = [] }: Pick<Schemas['Bar'], 'spans' | 'sources'>): BarSpan[] {
+export function spansOf({
+  spans,
+  sources = [],
+  stand_ins = [],
+}: Pick<Schemas['Bar'], 'spans' | 'sources' | 'stand_ins'>): BarSpan[] {
   const marked = sources.map(({ source, ...period }) => ({ ...period, state: source }));
+  const standIns = stand_ins.map((period) => ({ ...period, state: 'stand_in' as const }));
   const isStandby = (span: BarSpan) => span.state === 'standby';
-  return [...spans.filter((span) => !isStandby(span)), ...marked, ...spans.filter(isStandby)];
+  return [...spans.filter((span) => !isStandby(span)), ...marked, ...spans.filter(isStandby), ...standIns];
 }
 
 /** The classes of `styles/state.css`. */
@@ -32,6 +43,7 @@ export const BAR_CLASSES: Record<BarSpan['state'], string> = {
   standby: 'standby',
   partner: 'partner',
   card: 'card',
+  stand_in: 'stand-in',
   locked: 'elsewhere',
   at_site: 'later',
   arriving: 'later',
@@ -53,10 +65,12 @@ export function clip(spans: BarSpan[], fromUs: number, toUs: number): BarSpan[] 
 export function nearestFootage(spans: BarSpan[], fromUs: number, toUs: number, at: number): number | undefined {
   const absent = clip(spans, fromUs, toUs).filter(({ state }) => !isPlayable(state));
   const ends = [...absent.map((span) => span.from_us), toUs];
-  const candidates = [fromUs, ...absent.map((span) => span.to_us)].flatMap((start, index) => {
+  const own = [fromUs, ...absent.map((span) => span.to_us)].map((from_us, index) => ({ from_us, to_us: ends[index] }));
+  const standIns = clip(spans, fromUs, toUs).filter(({ stream }) => stream);
+  const candidates = [...own, ...standIns].flatMap(({ from_us: start, to_us: end }) => {
     // A moment inside, since the very edge has no picture.
-    const margin = Math.min(SECOND / 2, (ends[index] - start) / 2);
-    return margin > 0 ? [Math.min(Math.max(at, start + margin), ends[index] - margin)] : [];
+    const margin = Math.min(SECOND / 2, (end - start) / 2);
+    return margin > 0 ? [Math.min(Math.max(at, start + margin), end - margin)] : [];
   });
   return candidates.sort((a, b) => Math.abs(a - at) - Math.abs(b - at)).at(0);
 }
@@ -90,6 +104,7 @@ const SEVERITY: BarSpan['state'][] = [
   'unknown',
   'elsewhere',
   'missing',
+  'stand_in',
 ];
 
 /** The bars of several cameras as one. The worst spans come last, so they are drawn on top. */

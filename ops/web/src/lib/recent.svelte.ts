@@ -13,7 +13,7 @@ export async function loadBars(site: string, cameras: string[], fromUs: number, 
   const bars = new Map<string, BarSpan[]>();
   for (let first = 0; first < cameras.length; first += CAMERAS_MAX) {
     const names = cameras.slice(first, first + CAMERAS_MAX).map((camera) => `${site}/${camera}`);
-    const query = { cameras: names.join(), from: String(fromUs), to: String(toUs), points: 400 };
+    const query = { cameras: names.join(), from: String(fromUs), to: String(toUs), points: 400, other_streams: true };
     const answer = await ok(api.GET('/coverage', { params: { query } }));
     for (const bar of answer.cameras) bars.set(bar.camera, spansOf(bar));
   }

@@ -9,6 +9,15 @@ export const player = {
   backwards: 'Play backwards',
   frameBack: 'Previous frame',
   frameOn: 'Next frame',
+  lowerQuality: (stream: string) => `Lower quality (${stream})`,
+  fetchFull: 'Fetch full quality',
+  fetchMoment: 'Fetch this moment',
+  fetchHint: 'Fetches 10 s before and 20 s after the playhead. Select a range for more.',
+  fetchLive: 'Last 30 s in full quality',
+  fetching: (left: string) => `Fetching from the site${left && `, ${left} left`}…`,
+  fetchWaits: 'The site will send it when it is connected again.',
+  fetched: 'The site has sent what it has.',
+  fetchedNothing: 'The site no longer has this footage.',
 };
 
 export const clips = {
@@ -105,6 +114,17 @@ export const timeline = {
   stills: 'Stills only',
   notConverted: 'This browser cannot decode the video, so it has to be converted.',
   otherStream: (stream: string) => `Stream “${stream}”`,
+  standIn: (why = 'is not here') => `Lower quality; the main stream ${why}`,
+  inLowerQuality: (recorded: string) => `${recorded}, in lower quality`,
+  mainStream: {
+    at_site: 'is at the site',
+    arriving: 'is still at the site',
+    unknown: 'has not arrived',
+    elsewhere: 'is on a node that is down',
+    expired: 'has expired',
+    not_scheduled: 'was not recorded',
+    missing: 'is missing',
+  } as Record<string, string | undefined>,
   notSearched: (why: string) => `The hub cannot tell what is missing: ${why}.`,
   missingFor: (length: string, cause: string) => `${cause}: ${length} missing`,
   missing: (length: string) => `${length} missing`,

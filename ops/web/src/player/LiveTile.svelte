@@ -3,11 +3,16 @@
   import { playLink, titleOf, type TypedEvent } from '../events/events';
   import { sentence, type Schemas } from '../lib/api';
   import { isFramed } from '../lib/bar';
+  import { clock } from '../lib/clock.svelte';
+  import { fetchMainStream, mayFetch } from '../lib/fetches.svelte';
   import { fleet } from '../lib/fleet.svelte';
   import { href } from '../lib/links';
+  import { router } from '../lib/router.svelte';
   import { session } from '../lib/session.svelte';
-  import { formatClock, MINUTE } from '../lib/time';
+  import { mainStreamOf } from '../lib/streams';
+  import { formatClock, MINUTE, SECOND } from '../lib/time';
   import { t } from '../texts';
+  import FetchOffer from './FetchOffer.svelte';
   import type { LiveConnection } from './live-connection';
   import { canDecode, H265 } from './live-player';
   import { LiveView } from './live-view.svelte';
@@ -28,11 +33,19 @@
   }
   let { of, connection, small, large, onpress, zone, views, alarm }: Props = $props();
 
+  const FETCHED = 30 * SECOND;
   const view = new LiveView();
   const { site, camera } = $derived(of);
   const name = $derived(of.name || camera);
   let sound = $derived(large);
   let recorder = $state<Schemas['Recorder']>();
+  const main = $derived(mainStreamOf(of));
+  /** The stream that is shown because the main stream doesn't arrive. A small tile asks for the smallest anyway. */
+  const standIn = $derived.by(() => {
+    const { stream, fallback } = view.source ?? {};
+    return small || fallback === 'sub_stream' || main?.stream !== 'main' || stream === 'main' ? undefined : stream;
+  });
+  const isMainAtSite = $derived(!!standIn && view.source?.recorder === 'site' && main?.state === 'recording');
 
   $effect(() => {
     views.add(view);
@@ -47,6 +60,12 @@
       stop?.();
       view.stop();
     };
+  }
+
+  async function replayInFull() {
+    const at = Math.round(clock.nowUs()) - FETCHED;
+    await fetchMainStream(of, at, at + FETCHED);
+    router.go(href('/timeline', { site, camera, at, span: 10 * MINUTE }));
   }
 
   function shown() {
@@ -68,6 +87,7 @@
   <video muted playsinline aria-hidden="true" ontimeupdate={() => view.updateTime()} {@attach watch}></video>
   <button class="enlarge" aria-label={large ? t.live.replayPicture : t.live.enlarge} onclick={onpress}></button>
   {#if large}<PictureTools {of} {shown} bind:sound />{/if}
+  {#if large && isMainAtSite && mayFetch(of)}<FetchOffer label={t.player.fetchLive} start={replayInFull} />{/if}
   {#if view.source}<span class="mark">{t.live.recorders[view.source.recorder]}</span>{/if}
   {#if view.outage}
     {const { cause, detail, sinceUs } = $derived(view.outage)}
@@ -97,6 +117,7 @@
   {/if}
   <figcaption>
     <a href={href('/live', { site, camera })}><b>{fleet.name(site)}</b> {name}</a>
+    {#if standIn}<span class="far">{t.player.lowerQuality(standIn)}</span>{/if}
     {#if view.source?.fallback}<span class="far">{t.live.fallbacks[view.source.fallback]}</span>{/if}
     {#if sound && view.isSoundUndecodable}<span class="far">{t.live.noSound}</span>{/if}
     {#if view.shownUs && !view.outage}<Time us={view.shownUs} {zone} />{/if}

@@ -19,6 +19,8 @@ const RELOAD_MIN_MS = 300;
 const RETRY_MS = 10_000;
 /** Another hub node may answer by then. */
 const RETRY_FAILED_MS = 3000;
+/** Fetched footage arrives segment by segment. */
+const RETRY_FILLING_MS = 2000;
 /** A growing playlist lists footage this much later at most. */
 const LISTED_WITHIN = 15 * SECOND;
 
@@ -26,6 +28,8 @@ const LISTED_WITHIN = 15 * SECOND;
 export class RecordedPlayer {
   /** Why the hub can't deliver or convert footage that it knows of, until some arrives again. */
   refusal?: string;
+  /** Footage is arriving late, so the playlist may soon be out of date. */
+  isFilling = false;
   #hls?: Hls;
   #playlist?: LevelDetails;
   #request?: { from: number; to: number; atMs: number };
@@ -49,7 +53,8 @@ export class RecordedPlayer {
     const state = this.#show(atUs, speed, isExpected);
     if (state !== 'site' && !isOtherSource(state)) this.video.pause();
     const ageMs = performance.now() - (this.#request?.atMs ?? -Infinity);
-    const isStale = state === 'failed' ? ageMs > this.#retryMs : state === 'absent' && isExpected && ageMs > RETRY_MS;
+    const isStale =
+      state === 'failed' ? ageMs > this.#retryMs : state === 'absent' && isExpected && ageMs > this.#absentMs;
     const isStalled = this.#stalls.update(state === 'loading', performance.now());
     if (isStalled || (this.#covers(atUs) ? isStale : ageMs > RELOAD_MIN_MS)) {
       this.#load(Math.round(atUs)).catch(() => (this.#problem = 'failed'));
@@ -81,6 +86,10 @@ export class RecordedPlayer {
     this.#hls = this.#playlist = this.#request = this.#problem = undefined;
   }
 
+  get #absentMs(): number {
+    return this.isFilling ? RETRY_FILLING_MS : RETRY_MS;
+  }
+
   #covers(atUs: number): boolean {
     return !!this.#request && this.#request.from <= atUs && atUs < this.#request.to;
   }
@@ -108,7 +117,9 @@ export class RecordedPlayer {
     this.close();
     this.#retryMs = RETRY_FAILED_MS;
     const [before, after] = this.#isBackwards ? [AFTER, BEFORE] : [BEFORE, AFTER];
-    const request = (this.#request = { from: atUs - before, to: atUs + after, atMs: performance.now() });
+    // The server adds no late footage to a growing playlist, so a later attempt asks for a slightly different range.
+    const shift = Math.floor(performance.now() / this.#absentMs);
+    const request = (this.#request = { from: atUs - before - shift, to: atUs + after, atMs: performance.now() });
     const { default: Hls } = await import('hls.js');
     if (this.#request !== request) return;
     if (!Hls.isSupported()) return void (this.#problem = 'undecodable');

@@ -1,11 +1,13 @@
-<!-- @component One camera at the playhead. If the browser can't decode it: its other streams, then a conversion,
-  and still pictures while the server can't convert it. -->
+<!-- @component One camera at the playhead, in the best stream that is here. If the browser can't decode that:
+  its other streams, then a conversion, and still pictures while the server can't convert it. -->
 <script lang="ts">
   import Time from '../components/Time.svelte';
   import { cameraUrl, sentence } from '../lib/api';
-  import { isFramed, isOtherSource, isPlayable } from '../lib/bar';
+  import { isAtSite, isFramed, isOtherSource, isPlayable } from '../lib/bar';
+  import { fetchAt, fetchMainStream, mayFetch } from '../lib/fetches.svelte';
   import { href } from '../lib/links';
-  import { MINUTE } from '../lib/time';
+  import { MINUTE, SECOND } from '../lib/time';
+  import FetchOffer from '../player/FetchOffer.svelte';
   import PictureTools from '../player/PictureTools.svelte';
   import { RecordedPlayer, type PictureState } from '../player/recorded-player';
   import Still from '../player/Still.svelte';
@@ -27,6 +29,8 @@
   let { camera, at, moment, zone, big, sound = $bindable(), isFast, onpick, onnearest }: Props = $props();
 
   const STAND_IN_PAUSE = 5 * MINUTE;
+  const FETCHED_BEFORE = 10 * SECOND;
+  const FETCHED_AFTER = 20 * SECOND;
   let player: RecordedPlayer | undefined;
   let shown = $state<PictureState>('loading');
   /** Streams that this browser can't decode. */
@@ -43,9 +47,16 @@
   const decodable = $derived(
     Math.abs(at - standInLacks) < STAND_IN_PAUSE ? undefined : streams.find((one) => !undecodable.includes(one)),
   );
-  const stream = $derived<string | undefined>(moment.gap?.recorded_instead ?? decodable ?? streams[0]);
+  const stream = $derived<string | undefined>(
+    moment.standIn ?? moment.gap?.recorded_instead ?? decodable ?? streams[0],
+  );
   const h264 = $derived(stream && undecodable.includes(stream) ? 1 : undefined);
-  const isRecorded = $derived(isPlayable(moment.state) || !!moment.isMisdated);
+  const isRecorded = $derived(isPlayable(moment.state) || !!moment.standIn || !!moment.isMisdated);
+  const fetch = $derived(fetchAt(camera, at));
+  // The hub learns of a segment that isn't sent live only when it ends.
+  const canBeFetched = $derived(
+    isAtSite(moment.state) || (!!moment.standIn && moment.state === 'unknown' && shown === 'site'),
+  );
   const source = $derived(shown === 'loading' ? moment.state : shown);
   const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable' || (!!refusal && !stills));
   const mute = $derived(sound && big && !isFast ? undefined : 1);
@@ -55,12 +66,13 @@
 
   export function follow(speed: number): PictureState {
     // Asking would only be refused.
-    if (moment.state === 'elsewhere' || moment.state === 'locked') {
+    if ((moment.state === 'elsewhere' && !moment.standIn) || moment.state === 'locked') {
       player?.close();
       refusal = undefined;
       return (shown = 'absent');
     }
     const ofStill = isRecorded ? (isOtherSource(moment.state) ? moment.state : 'site') : 'absent';
+    if (player) player.isFilling = !!fetch && isRecorded;
     const ofVideo = player?.follow(at, speed, isRecorded || moment.state === 'unknown');
     refusal = isRecorded && (ofVideo === 'loading' || ofVideo === 'failed') ? player?.refusal : undefined;
     stills = !ofVideo || (!!h264 && !!refusal);
@@ -77,7 +89,7 @@
   export const step = (direction: 1 | -1) => (stills ? undefined : player?.step(at, direction));
 
   function frame() {
-    const [atUs, best] = [player?.shownUs, moment.gap?.recorded_instead ?? streams[0]];
+    const [atUs, best] = [player?.shownUs, moment.standIn ?? moment.gap?.recorded_instead ?? streams[0]];
     const isOriginal = atUs && !h264 && stream === best;
     return empty ? undefined : { atUs: atUs ?? at, stream: best, original: isOriginal ? video : undefined };
   }
@@ -125,10 +137,21 @@
     </div>
   {/if}
   {#if big}<PictureTools of={camera} shown={frame} bind:sound />{/if}
+  {#if big && canBeFetched && mayFetch(camera)}
+    <FetchOffer
+      label={moment.standIn ? t.player.fetchFull : t.player.fetchMoment}
+      title={t.player.fetchHint}
+      {fetch}
+      start={() => fetchMainStream(camera, at - FETCHED_BEFORE, at + FETCHED_AFTER)}
+    />
+  {/if}
   <figcaption>
     <span>{nameOf(camera)}</span>
+    {#if moment.standIn}<span class="far">{t.player.lowerQuality(moment.standIn)}</span>{/if}
     {#if h264}<span class="far">{stills ? t.timeline.stills : t.live.fallbacks.transcoded}</span>
-    {:else if stream && stream !== streams[0]}<span class="far">{t.timeline.otherStream(stream)}</span>{/if}
+    {:else if !moment.standIn && stream && stream !== streams[0]}<span class="far">
+        {t.timeline.otherStream(stream)}
+      </span>{/if}
     <Time us={at} {zone} />
   </figcaption>
 </figure>

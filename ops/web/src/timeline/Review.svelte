@@ -72,8 +72,9 @@
 
   // Where both recorded, only the player knows whose picture it shows.
   const moment = $derived.by((): Moment => {
-    if (shown === 'site') return { state: 'recorded' };
     const known = coverage.at(large.camera, timeline.at);
+    if (known.standIn) return isOtherSource(shown) ? { state: shown, standIn: known.standIn } : known;
+    if (shown === 'site') return { state: 'recorded' };
     return isOtherSource(shown) && shown !== known.state ? { state: shown } : known;
   });
 

@@ -2,7 +2,7 @@
 <script lang="ts">
   import Icon from '../components/Icon.svelte';
   import Refusal from '../components/Refusal.svelte';
-  import { api, ok } from '../lib/api';
+  import { fetchMainStream } from '../lib/fetches.svelte';
   import { isShortcut } from '../lib/keys';
   import { href } from '../lib/links';
   import { Task } from '../lib/resource.svelte';
@@ -38,13 +38,8 @@
   const fetching = new Task();
 
   async function fetchFromSite() {
-    const body = { from_us: range.from, to_us: range.to };
     // All at once, so that a camera whose footage must never leave the site doesn't hold up the others.
-    await Promise.all(
-      keptAtSite.map(({ camera }) =>
-        ok(api.POST('/sites/{site}/cameras/{camera}/fetch', { params: { path: { site, camera } }, body })),
-      ),
-    );
+    await Promise.all(keptAtSite.map((one) => fetchMainStream(one, range.from, range.to)));
     done = { range, result: t.timeline.fetching };
   }
 
@@ -80,7 +75,16 @@
     {#if session.isHub && session.user?.approval_required_for}<button class="btn" onclick={() => (asking = true)}>
         {t.approvals.ask}
       </button>{/if}
-    {#if mayExport}<a class="btn" href={href('/exports/masked', { site, camera, from: range.from, to: range.to })}>
+    {#if mayExport}<a
+        class="btn"
+        href={href('/exports/masked', {
+          site,
+          camera,
+          stream: coverage.standInFor(camera, range),
+          from: range.from,
+          to: range.to,
+        })}
+      >
         {t.masking.title}
       </a>{/if}
     {#if mayExport}<a class="btn primary" href={exportPage}><Icon name="download" />{t.timeline.export}</a>{/if}

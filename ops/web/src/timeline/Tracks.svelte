@@ -137,9 +137,11 @@
     {const { mark, reach, isNarrow, at } = $derived(aim(camera, peek.at, REACH_PX.mouse))}
     {const moment = $derived(coverage.at(camera.camera, at))}
     <div class="peek" style:left="calc(var(--names) + {clamp(share(at) * width, 0, width - 110)}px)">
-      {#if isPlayable(moment.state)}
+      {#if isPlayable(moment.state) || moment.standIn}
         <div class={['picture', { standby: isFramed(moment.state) }]}>
-          {#key camera}<Still url={href(cameraUrl(camera.site, camera.camera, 'still'), { at, width: 320 })} />{/key}
+          {#key camera}<Still
+              url={href(cameraUrl(camera.site, camera.camera, 'still'), { at, width: 320, other_streams: 1 })}
+            />{/key}
         </div>
       {/if}
       <p><b>{formatClock(at, zone)}</b> {nameOf(camera)}<br />{describe(moment)}</p>

@@ -1,6 +1,6 @@
 import { api, ok, sentence, type Schemas } from '../lib/api';
-import { clip, nearestFootage, spansOf, type BarSpan } from '../lib/bar';
-import { DAY, formatLength, HOUR, inQuery, SECOND } from '../lib/time';
+import { clip, isAtSite, isOtherSource, nearestFootage, spansOf, type BarSpan } from '../lib/bar';
+import { DAY, formatLength, HOUR, inQuery, MINUTE, SECOND } from '../lib/time';
 import { t } from '../texts';
 import { isMisdated, type ClockPeriod } from './clock-notes';
 import { missingIn, momentOf, shownIncidents, type Gap } from './incidents';
@@ -15,6 +15,8 @@ export const causeOf = ({ cause }: Gap) => t.timeline.causes[cause ?? 'unspecifi
 /** What is known about one camera at one time. */
 export interface Moment {
   state: BarSpan['state'] | 'recorded';
+  /** The stream that has this time, if the main stream, which `state` is about, isn't here. */
+  standIn?: string;
   gap?: Gap;
   /** With `missing`: the gap plays, since its footage is only stored under another time. */
   isMisdated?: boolean;
@@ -24,11 +26,18 @@ export interface Moment {
   timeErrorUs?: number | null;
 }
 
-export function describe({ state, gap, place, timeErrorUs }: Moment): string {
+export function describe({ state, standIn, gap, place, timeErrorUs }: Moment): string {
+  if (standIn)
+    return isOtherSource(state)
+      ? t.timeline.inLowerQuality(t.bar[state])
+      : t.timeline.standIn(t.timeline.mainStream[state]);
   if (timeErrorUs) return `${t.bar[state]}; ${t.sources.timeError(timeErrorUs)}`;
   if (place) return sentence(place).slice(0, -1);
   return gap ? t.timeline.missingFor(formatLength(gap.to_us - gap.from_us), causeOf(gap)) : t.bar[state];
 }
+
+/** The last seconds of an answer were still on their way. */
+const UNSETTLED = 4 * SECOND;
 
 const spansByCamera = (bars: Schemas['Bar'][]) => new Map(bars.map((bar) => [bar.camera, spansOf(bar)]));
 const query = ({ from, to }: TimeRange) => ({ from: inQuery(from), to: inQuery(to) });
@@ -37,6 +46,16 @@ const query = ({ from, to }: TimeRange) => ({ from: inQuery(from), to: inQuery(t
 export class Coverage {
   readonly bars = new RangeLoader((range) => this.#loadShownBars(range));
   readonly overview = new RangeLoader((range) => this.#loadBars(range, 500));
+  /** The bars around the playhead. Those of a long view are too coarse to choose a stream by. */
+  readonly #near = new RangeLoader(async (range) => {
+    const { cameras, to_us } = await this.#askForBars(range, 5000);
+    return { spans: spansByCamera(cameras), settledUs: to_us - UNSETTLED };
+  });
+  readonly #needsNear = $derived(
+    [...(this.bars.loaded?.value.values() ?? [])].some((spans) =>
+      spans.some(({ state, stream }) => !!stream || isAtSite(state)),
+    ),
+  );
   readonly gaps = new RangeLoader((range) => this.#loadGaps(range));
   readonly incidents = $derived(this.gaps.loaded?.value.incidents ?? []);
   /** The times in `bars` whose pictures are from another device than the camera. */
@@ -51,21 +70,37 @@ export class Coverage {
   ) {}
 
   /** The bars come first: the other answers would compete with them for the server. */
-  follow({ view, overview }: Timeline, nowUs: number) {
+  follow({ view, overview, at }: Timeline, nowUs: number) {
     const isResting = view === this.#lastView;
     this.#lastView = view;
     void this.bars.follow(view, nowUs);
     if (!this.bars.loaded) return;
+    if (this.#needsNear) void this.#near.follow(new TimeRange(Math.round(at) - MINUTE, Math.round(at) + MINUTE), nowUs);
     if (isResting) void this.gaps.follow(view, nowUs);
     if (view.length < DAY) void this.overview.follow(overview, nowUs);
   }
 
   at(camera: string, at: number): Moment {
+    const near = this.#needsNear && this.#near.loaded?.range.includes(at) ? this.#near.loaded.value : undefined;
+    const spans = (near?.spans ?? this.bars.loaded?.value)?.get(camera) ?? [];
+    // A stream that stood in until the answer was made goes on doing so.
+    const settled = Math.min(at, near?.settledUs ?? at);
+    const standIn = spans.find(({ stream, from_us, to_us }) => stream && from_us <= at && settled < to_us)?.stream;
+    return { ...this.#ofMainStream(camera, at, spans), standIn };
+  }
+
+  /** The stream that stands in for the whole of a range. */
+  standInFor(camera: string, { from, to }: TimeRange): string | undefined {
+    const spans = this.bars.loaded?.value.get(camera);
+    return spans?.find(({ stream, from_us, to_us }) => stream && from_us <= from && to <= to_us)?.stream;
+  }
+
+  #ofMainStream(camera: string, at: number, spans: BarSpan[]): Moment {
     const includes = (span: Gap | BarSpan) => span.from_us <= at && at < span.to_us;
     const gap = this.gaps.loaded?.value.gaps.find((gap) => gap.camera === camera && includes(gap));
     if (gap) return { state: 'missing', gap, isMisdated: isMisdated(this.clock, camera, at) };
     if (!this.bars.loaded?.range.includes(at)) return { state: 'unknown' };
-    const span = this.bars.loaded.value.get(camera)?.find(includes);
+    const span = spans.find(includes);
     const state = span?.state ?? 'recorded';
     if (state !== 'elsewhere') return { state, timeErrorUs: span?.time_error_us };
     const unseen = this.gaps.loaded?.value.unknown.find((gap) => gap.camera === camera && includes(gap));
@@ -93,14 +128,14 @@ export class Coverage {
     }
   }
 
-  /** The cameras of which some footage in a range stays at the site until it is fetched. */
+  /** The cameras of which some footage in a range is still at the site. */
   keptAtSite({ from, to }: TimeRange): Camera[] {
     const spansIn = ({ camera }: Camera) => clip(this.bars.loaded?.value.get(camera) ?? [], from, to);
-    return this.cameras.filter((camera) => spansIn(camera).some(({ state }) => state === 'at_site'));
+    return this.cameras.filter((camera) => spansIn(camera).some(({ state }) => isAtSite(state)));
   }
 
   async #loadShownBars(range: TimeRange) {
-    const bars = await this.#askForBars(range, 2000);
+    const { cameras: bars } = await this.#askForBars(range, 2000);
     this.otherDevices = bars.flatMap(({ camera, other_devices = [] }) =>
       other_devices.map((period) => ({ ...period, camera })),
     );
@@ -109,13 +144,12 @@ export class Coverage {
   }
 
   async #loadBars(range: TimeRange, points: number) {
-    return spansByCamera(await this.#askForBars(range, points));
+    return spansByCamera((await this.#askForBars(range, points)).cameras);
   }
 
-  async #askForBars(range: TimeRange, points: number) {
+  #askForBars(range: TimeRange, points: number) {
     const cameras = this.cameras.map(({ camera }) => `${this.site}/${camera}`).join();
-    const bars = await ok(api.GET('/coverage', { params: { query: { cameras, points, ...query(range) } } }));
-    return bars.cameras;
+    return ok(api.GET('/coverage', { params: { query: { cameras, points, other_streams: true, ...query(range) } } }));
   }
 
   async #loadGaps(range: TimeRange) {

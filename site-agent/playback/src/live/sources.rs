@@ -94,7 +94,9 @@ impl Sources {
             let is_other = Some(&source.ledger) != shown;
             let recorder = (source.recorder != wanted, source.recorder);
             let stands_in = self.stream.as_ref().is_some_and(|stream| *stream != source.ledger.stream);
-            (recorder, stands_in, self.needs_transcoder(source), self.size_rank(source), is_other)
+            // Streams of one size may still differ in their rate.
+            let name_rank = (source.ledger.stream.stream() == "main") == self.preferences.small;
+            (recorder, stands_in, self.needs_transcoder(source), self.size_rank(source), name_rank, is_other)
         });
         best.or_else(|| Some(&self.candidates.get(shown?).filter(|shown| shown.delay(now) < LOST)?.source))
     }
@@ -231,6 +233,22 @@ mod tests {
         assert_eq!(choice(true, true, &[&main, &sub]), (640, None));
         assert_eq!(choice(false, false, &[&main, &sub]), (640, Some(LiveFallback::SubStream)));
         assert_eq!(choice(false, false, &[&main]), (1920, Some(LiveFallback::Transcoded)));
+    }
+
+    #[test]
+    fn the_main_stream_is_shown_whenever_it_arrives() {
+        for width in [640, 1920] {
+            let main = source(1, Recorder::Site, VideoCodec::H264, 1920);
+            let mut sub = source(1, Recorder::Site, VideoCodec::H264, width);
+            sub.ledger.stream = "door/sub".parse().unwrap();
+            let start = wire::clock::now();
+            let mut sources = sources(Preferences::default(), &[&main, &sub], start);
+            let now = start + 3 * SECOND;
+            sources.handle_fragment(&sub.ledger, SECOND, now);
+            assert_eq!(sources.best(Some(&main.ledger), now), Some(&sub));
+            sources.handle_header(main.clone(), now);
+            assert_eq!(sources.best(Some(&sub.ledger), now), Some(&main));
+        }
     }
 
     #[test]

@@ -15,3 +15,4 @@ pub(crate) mod other_nodes;
 pub(crate) mod params;
 pub(crate) mod present;
 pub(crate) mod rtsp_state;
+pub(crate) mod stand_ins;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use access::{Caller, Right};
-use api::footage::{Bar, BarSpan, BarState, Bars, FootageSource, Period, SourcePeriod};
+use api::footage::{Bar, BarSpan, BarState, Bars, FootageSource, Period, SourcePeriod, StandInPeriod};
 use archive::coverage::CoverageState;
 use archive::timeline::Overview;
 use axum::extract::{Query, State};
@@ -16,7 +16,8 @@ use wire::{SiteId, StreamId};
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::bar_span::{join, worst};
-use crate::context::params::Range;
+use crate::context::params::{Flag, Range};
+use crate::context::stand_ins::{Uncovered, playable};
 use crate::http::error::{ApiError, ErrorKind};
 use crate::timeline::coverage::clock_periods;
 use crate::timeline::sources;
@@ -38,6 +39,10 @@ pub(crate) struct BarQuery {
     /// disappears.
     #[param(minimum = 10, maximum = 5000)]
     points: Option<u32>,
+    /// Also list the `stand_ins`: times of at least 2 s that are here only in another stream of the camera.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    other_streams: Flag,
 }
 
 /// What was recorded of several cameras, for a picture
@@ -64,12 +69,24 @@ pub(crate) async fn get_bars(
     }
     blocking(&shared, move |shared| {
         let (mut cameras, mut sites) = (Vec::new(), BTreeMap::new());
+        let known = LazyCell::new(|| shared.known());
         for (site, stream) in select(shared, &caller, &query.cameras)? {
             let footage = sites.entry(site.clone()).or_insert_with(|| shared.site_footage(&site));
             let mut overview = shared.overview(footage, (&site, &stream), (from, to))?;
             let resolution = to.since(from) / points;
             let mut sources = sources::periods(&overview.spans, resolution);
             add_time_errors(shared, (&site, &stream), &mut sources)?;
+            let mut stand_ins = Vec::new();
+            let uncovered =
+                query.other_streams.0.then(|| Uncovered::new((from, to), &playable(&overview.spans)));
+            if let Some(mut uncovered) = uncovered.filter(|uncovered| uncovered.extent().is_some()) {
+                for other in shared.other_streams(&known, (&site, &stream)) {
+                    let Some(extent) = uncovered.extent() else { break };
+                    let has = playable(&shared.overview(footage, (&site, &other), extent)?.spans);
+                    stand_ins.extend(uncovered.cover(other.stream(), &has, resolution));
+                }
+                stand_ins.sort_by_key(|period: &StandInPeriod| period.from_us);
+            }
             let clock = clock_periods(&overview.doubted);
             let other_devices = std::mem::take(&mut overview.other_devices);
             let mut spans = spans(overview, resolution);
@@ -83,7 +100,7 @@ pub(crate) async fn get_bars(
                 spans = join(worst(spans), resolution);
             }
             let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
-            cameras.push(Bar { site, camera, stream: name, spans, sources, other_devices, clock });
+            cameras.push(Bar { site, camera, stream: name, spans, sources, other_devices, clock, stand_ins });
         }
         Ok(Json(Bars { range: Period::new(from, to), cameras }))
     })

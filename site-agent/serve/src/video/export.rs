@@ -16,7 +16,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::UnixMicros;
 
-use crate::context::app::{App, blocking};
+use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};
 use crate::guard::auth::Identity;
 use crate::guard::{revocation, sight};
@@ -77,7 +77,7 @@ pub(crate) async fn export(
     let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     let plan = blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
-        plan(&shared.footage(&site, &stream, sight), range, choice.as_ref(), &options)
+        plan(shared, &shared.footage(&site, &stream, sight), range, choice.as_ref(), &options)
     })
     .await?;
     let note = AuditDetails::of_footage(plan.from, plan.to);
@@ -89,6 +89,7 @@ pub(crate) async fn export(
 }
 
 fn plan(
+    shared: &ApiState,
     footage: &StreamFootage<'_>,
     range: (UnixMicros, UnixMicros),
     choice: Option<&RecorderChoice>,
@@ -101,7 +102,12 @@ fn plan(
     match selection.plan(footage, options.tail.0) {
         Ok(plan) => Ok(plan),
         Err(ExportError::Nothing) => {
-            let detail = "nothing in this range can be exported; see `coverage`";
+            let mut detail = "nothing in this range can be exported; see `coverage`".to_owned();
+            if let Ok(Some(other)) = shared.stand_in_for_export(footage, range, choice) {
+                let name = other.stream.stream();
+                let length = human::duration(other.adds);
+                detail += &format!(". The stream `{name}` has {length} of it: ask with `stream={name}`");
+            }
             let coverage = coverage::describe(&selection.timeline, range, true);
             Err(ApiError::new(ErrorKind::NothingRecorded, detail).with_coverage(coverage))
         }

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use crate::context::app::{ApiState, App, blocking};
-use crate::context::params::{StreamQuery, TimeParam, resolve_stream};
+use crate::context::params::{Flag, StreamQuery, TimeParam, resolve_stream};
 use crate::guard::sight;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::ApiError;
@@ -41,6 +41,10 @@ pub(crate) struct StillQuery {
     /// In pixels: 16 to 1920, by default 640.
     #[param(minimum = 16, maximum = 1920)]
     width: Option<u32>,
+    /// If the stream has no picture of that time here, take it from another stream of the camera.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    other_streams: Flag,
 }
 
 /// A picture of a camera at a time, as JPEG
@@ -65,8 +69,14 @@ pub(crate) async fn get_still(
         // The latest picture counts as live.
         None => sight::sight(&caller, Right::View, (&site, &camera)).map(|_| Sight::unlimited())?,
     };
-    let (site, stream) =
-        blocking(&shared, move |shared| resolve_stream(shared, &site, &camera, &stream)).await?;
+    let sight_of_others = query.other_streams.0.then(|| sight.clone());
+    let (site, stream) = blocking(&shared, move |shared| {
+        let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
+        let stand_in = sight_of_others
+            .and_then(|sight| shared.stand_in_for_still(&shared.footage(&site, &stream, sight), at));
+        Ok((site, stand_in.unwrap_or(stream)))
+    })
+    .await?;
     let key = (site, stream, at, width);
     let picture = match shared.stills.cached(&key) {
         Some(picture) => {

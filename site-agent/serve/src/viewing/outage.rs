@@ -34,6 +34,8 @@ pub(super) fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) ->
         Some((_, cause, detail)) => Some((cause, detail)),
         None => cameras.stream_info(site, stream)?.not_recording,
     };
+    let is_recording =
+        |stream| cameras.stream_info(site, stream).is_some_and(|info| info.state == "recording");
     let stays_at_site = |stream| cameras.replicate(site, stream) != ReplicationMode::Live;
     if let Some((cause, detail)) = streams.iter().find_map(not_recorded) {
         (cause_name(cause), detail)
@@ -43,6 +45,11 @@ pub(super) fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) ->
         ("not_sent_live".to_owned(), String::new())
     } else if let Some(detail) = cameras.late(site) {
         ("site_unreachable".to_owned(), detail)
+    } else if shared.served.role == DaemonRole::Hub && streams.iter().any(is_recording) {
+        (
+            "waiting".to_owned(),
+            "the site is recording it, but its line may have no room for it now".to_owned(),
+        )
     } else {
         ("waiting".to_owned(), String::new())
     }

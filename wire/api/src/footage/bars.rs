@@ -33,6 +33,20 @@ pub struct Bar {
     /// Footage whose times are wrong, or may be.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub clock: Vec<ClockPeriod>,
+    /// With `other_streams`: the times that are here only in another stream of the camera, in order. `spans` says why.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stand_ins: Vec<StandInPeriod>,
+}
+
+/// A time in which another stream of a camera has the footage that its main stream lacks here.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct StandInPeriod {
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    /// The name of that stream, for example `sub`.
+    pub stream: String,
 }
 
 /// Unix time in microseconds.

@@ -22,6 +22,10 @@ pub struct NewExport {
     pub cameras: Vec<String>,
     /// By default `main`.
     pub stream: Option<String>,
+    /// Where that stream lacks footage that another stream of the camera has, add a file of the other one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub other_streams: bool,
     /// The range of `cameras`: at most 24 hours.
     #[serde(default)]
     #[schema(value_type = i64)]
@@ -104,6 +108,10 @@ pub struct Job {
     /// Cameras with their streams, for example `till-1/main`.
     #[schema(value_type = Vec<String>)]
     pub streams: Vec<StreamId>,
+    /// Whether other streams of these cameras may stand in for footage that they lack.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub other_streams: bool,
     #[schema(value_type = i64)]
     pub from_us: UnixMicros,
     #[schema(value_type = i64)]
@@ -303,6 +311,9 @@ pub enum JobState {
 pub struct ExportedFile {
     pub name: String,
     pub camera: String,
+    /// The name of its stream, if it was added because the requested stream lacks some or all of the time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stand_in: Option<String>,
     pub bytes: u64,
     /// Parts of the range that are not in it.
     pub gaps: usize,
@@ -340,6 +351,17 @@ pub struct ExportedFile {
     /// Only of a clip.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<ClipEvents>,
+}
+
+impl ExportedFile {
+    /// What its reader has to be told if it isn't of the requested stream.
+    pub fn stand_in_note(&self) -> Option<String> {
+        let stream = self.stand_in.as_ref()?;
+        Some(format!(
+            "This video is the camera's stream \"{stream}\", which may have a lower quality. It has footage that the \
+             requested stream lacked."
+        ))
+    }
 }
 
 /// The picture at a position of a video was recorded at this time. From there on, both advance together, within a second.

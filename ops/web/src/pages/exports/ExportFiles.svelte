@@ -13,7 +13,7 @@
   let { job, nameOf }: { job: Schemas['Job']; nameOf: (camera: string) => string } = $props();
 
   const zone = $derived(fleet.zone(job.site));
-  type Part = Pick<Schemas['ExportedFile'], 'camera' | 'clip'>;
+  type Part = Pick<Schemas['ExportedFile'], 'camera' | 'clip' | 'stand_in'>;
   const parts: Part[] = $derived(
     job.clips?.map(({ camera }, clip) => ({ camera, clip })) ??
       job.streams.map((stream) => ({ camera: stream.split('/')[0] })),
@@ -21,7 +21,8 @@
   const empty = $derived(
     parts.filter(({ camera, clip }) => !job.files.some((file) => file.camera === camera && file.clip === clip)),
   );
-  const titleOf = ({ camera, clip }: Part) => (clip == null ? '' : `${clip + 1}. `) + nameOf(camera);
+  const titleOf = ({ camera, clip, stand_in }: Part) =>
+    (clip == null ? '' : `${clip + 1}. `) + nameOf(camera) + (stand_in ? ` · ${t.player.lowerQuality(stand_in)}` : '');
   const barOf = ({ gaps, spans, sources }: Schemas['FileCheck']) =>
     spansOf({ spans: [...gaps.map((gap) => ({ ...gap, state: 'missing' as const })), ...spans], sources });
 </script>
@@ -69,6 +70,7 @@
                 <span class="soft">{formatRange(clip.from_us, clip.to_us, zone)}</span>
                 {#if clip.note}· {clip.note}{/if}
               </p>{/if}
+            {#if file.stand_in}<p>{t.exports.standIn}</p>{/if}
             {#if file.stopped}<p class="bad">{t.exports.stopped(file.stopped)}</p>{/if}
             {#each file.sources ?? [] as source (source)}
               <p>
@@ -140,13 +142,13 @@
 {#if job.files.some((file) => file.check)}
   <section class="signers" aria-labelledby="signers">
     <h2 id="signers">{t.exports.signers}</h2>
-    {#each job.files as { name, camera, clip, gaps, check } (name)}
+    {#each job.files as { name, camera, clip, stand_in, gaps, check } (name)}
       {#if check}
         <details
           class="small"
           open={job.files.length === 1 || check.verdict !== 'verified' || check.remarks.length > 0}
         >
-          <summary>{t.exports.details(titleOf({ camera, clip }))}</summary>
+          <summary>{t.exports.details(titleOf({ camera, clip, stand_in }))}</summary>
           <ul>
             {#each check.remarks as remark, index (index)}<li class={{ bad: check.verdict === 'failed' }}>
                 <b>{remark}</b>

@@ -17,6 +17,7 @@
   import CaseLinks from './CaseLinks.svelte';
   import { fileUrl, stateText } from './cases';
   import ExportFiles from './ExportFiles.svelte';
+  import FullQuality from './FullQuality.svelte';
   import HowToCheck from './HowToCheck.svelte';
 
   let { id }: { id: string } = $props();
@@ -84,6 +85,7 @@
         {#if job.detail}<p role="status">{sentence(job.detail)}</p>{/if}
         <p class="soft">{t.exports.goesOn}</p>
       {:else}
+        {#if job.files.some((file) => file.stand_in)}<FullQuality {job} cameras={cameras.value ?? []} />{/if}
         <ExportFiles {job} nameOf={nameInCase} />
         {#if !job.case}
           <p class="soft small">{t.exports.links.needCase}</p>

@@ -26,9 +26,18 @@ export const emptyCase = (): CaseDraft => ({
 /** The server's message begins with the seconds of all cameras added up, which beside the length of one only confuses. */
 export async function orderExport(site: string, body: Schemas['NewExport'], dry_run: boolean) {
   const answer = await ok(
-    api.POST('/sites/{site}/exports', { params: { path: { site } }, body: { ...body, dry_run } }),
+    api.POST('/sites/{site}/exports', { params: { path: { site } }, body: { ...body, other_streams: true, dry_run } }),
   );
   return { ...answer, message: answer.message.replace(/export \d+ s of [^;]+; /, '') };
+}
+
+/** The order for the same footage once more. The hold of the first one stays, so none is added. */
+export function sameOrder(job: Job): Schemas['NewExport'] {
+  const { from_us, to_us, clips, incomplete, recorder, time_zone } = job;
+  const footage = clips
+    ? { clips, stills: job.stills?.map(({ camera, at_us }) => ({ camera, at_us })) }
+    : { cameras: job.streams.map((stream) => stream.split('/')[0]), from_us, to_us };
+  return { ...footage, case: job.case, incomplete, recorder, time_zone };
 }
 
 /** What the fields of a case add to an export. Nothing that was typed or ticked is silently dropped. */

@@ -1,4 +1,4 @@
-<!-- @component The whole picture of a camera's main stream at a time, which advances while it plays. -->
+<!-- @component The whole picture of a camera's stream at a time, which advances while it plays. -->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { cameraUrl, sentence } from '../../lib/api';
@@ -8,12 +8,14 @@
   interface Props {
     site: string;
     camera: string;
+    /** By default the main stream. */
+    stream?: string;
     at: number;
     end: number;
     playing: boolean;
     children: Snippet;
   }
-  let { site, camera, at = $bindable(), end, playing = $bindable(), children }: Props = $props();
+  let { site, camera, stream, at = $bindable(), end, playing = $bindable(), children }: Props = $props();
 
   const TICK_MS = 40;
   let h264 = $state<1>();
@@ -24,7 +26,7 @@
   const isEmpty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable');
 
   function play(video: HTMLVideoElement) {
-    const player = new RecordedPlayer(video, cameraUrl(site, camera, 'hls.m3u8'), { mute: 1, h264 });
+    const player = new RecordedPlayer(video, cameraUrl(site, camera, 'hls.m3u8'), { stream, mute: 1, h264 });
     let lastMs = performance.now();
     const timer = setInterval(() => {
       const [elapsedMs, speed] = [performance.now() - lastMs, +(playing && shown !== 'loading')];

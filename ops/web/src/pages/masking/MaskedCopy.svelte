@@ -18,6 +18,7 @@
   const texts = t.masking;
   const { site = '', camera = '', ...ends } = Object.fromEntries(router.query);
   const [from, to] = [Number(ends.from), Math.min(Number(ends.to), clock.nowUs())].map(Math.floor);
+  const stream = router.query.get('stream') ?? undefined;
   const zone = $derived(fleet.zone(site));
   const id = $props.id();
 
@@ -39,6 +40,7 @@
     if (problem) throw new Error(problem);
     const body = {
       cameras: [camera],
+      stream,
       from_us: from,
       to_us: to,
       time_zone: LOCAL_ZONE,
@@ -54,12 +56,13 @@
   {#if site && camera && from > 0 && from < to && to - from <= 30 * MINUTE}
     <Head title={texts.title} trail={[[t.exports.title, '/exports']]}>
       <p>{fleet.name(site)}, {cameraNames.of(site, camera)}, {formatRange(from, to, zone)}</p>
+      {#if stream}<p>{t.player.lowerQuality(stream)}</p>{/if}
     </Head>
     <div class="split">
       <MaskEditor hint={texts.hint} masks={shown} onchange={(edited) => (masks = afterEdit(masks, shown, edited, at))}>
         {#snippet behind(layer)}
           <div role="presentation" onpointerdowncapture={() => (playing = false)}>
-            <Footage {site} {camera} end={to} bind:at bind:playing>
+            <Footage {site} {camera} {stream} end={to} bind:at bind:playing>
               <svg class="whole-picture" viewBox="0 0 1 1" preserveAspectRatio="none" aria-hidden="true">
                 <mask {id}>
                   <rect width="1" height="1" fill={mode === 'hide' ? 'black' : 'white'} />

@@ -21,7 +21,7 @@ use wire::text::excerpt;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::names::with_names;
-use super::preview::Amounts;
+use super::preview::{Amounts, describe_stand_ins};
 use super::{masked_copy, typed};
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{StreamQuery, resolve_stream};
@@ -177,6 +177,7 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         id: wire::clock::random_id().iter().take(8).map(|byte| format!("{byte:02x}")).collect(),
         site,
         streams,
+        other_streams: new.other_streams,
         from_us,
         to_us,
         by: caller.name().to_owned(),
@@ -296,11 +297,15 @@ fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
     let (choice, fetches) = (recorder_choice(job)?, job.case.is_some() && shared.fetcher.is_some());
     let (mut amounts, mut elsewhere) = (Amounts::default(), None);
     let (mut recorders, mut unmatched) = (Vec::new(), Vec::new());
+    let mut stand_ins = Vec::new();
     for JobPart { stream, range, .. } in job.parts() {
         let footage = shared.footage(&job.site, stream, job.sight(stream.camera()));
+        let stand_in = shared.stand_in_for_export(&footage, range, choice.as_ref())?;
+        let has_stand_in = job.other_streams && stand_in.is_some();
+        stand_ins.extend(stand_in.filter(|_| job.masking.is_none()));
         let selection = match Selection::make(&footage, range, choice.as_ref()) {
             Err(error @ ExportError::NoSuchRecorder(_)) => {
-                unmatched.push(error);
+                unmatched.extend((!has_stand_in).then_some(error));
                 continue;
             }
             selection => selection?,
@@ -326,11 +331,13 @@ fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
         [one] => format!("camera {}/{}", job.site, one.camera()),
         many => format!("{} cameras of {}", many.len(), job.site),
     };
-    if job.case.is_some() && !amounts.has_footage() {
+    let others = describe_stand_ins(&stand_ins, job.other_streams);
+    let has_footage = amounts.has_footage() || (job.other_streams && !stand_ins.is_empty());
+    if job.case.is_some() && !has_footage {
         // Before its hold is placed, of which a site has few.
-        return Err(ApiError::not_found(format!("there is no footage of {cameras} in this range")));
+        return Err(ApiError::not_found(format!("there is no footage of {cameras} in this range{others}")));
     }
-    Ok(Preview { message: amounts.describe(&cameras, wanted, elsewhere.as_deref()), recorders })
+    Ok(Preview { message: amounts.describe(&cameras, wanted, elsewhere.as_deref()) + &others, recorders })
 }
 
 /// One run of a recorder has several cameras.

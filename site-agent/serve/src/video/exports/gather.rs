@@ -56,9 +56,17 @@ impl Lacking {
                             | SpanKind::Recorded { place: RecordingCompleteness::Tail, .. }
                     )
                 };
-                lacking.is_unfinished |= part.clip.is_some()
-                    && wall() < part.range.1 + CLOSED_AFTER
-                    && spans.iter().any(|span| is_open(&span.what));
+                if part.clip.is_none() || wall() >= part.range.1 + CLOSED_AFTER {
+                    continue;
+                }
+                lacking.is_unfinished |= spans.iter().any(|span| is_open(&span.what));
+                let is_here = spans.iter().all(|span| matches!(span.what, SpanKind::Recorded { .. }));
+                if job.other_streams && !is_here {
+                    for other in shared.other_streams(&shared.known(), (&job.site, part.stream)) {
+                        let spans = shared.timeline(&job.site, &other, part.range)?.spans;
+                        lacking.is_unfinished |= spans.iter().any(|span| is_open(&span.what));
+                    }
+                }
             }
             Ok(lacking)
         };

@@ -38,7 +38,9 @@ impl<'a> LinkPage<'a> {
         all.page.markup(CHECK_FORM);
         all.page.markup("<div class=\"cameras\">\n");
         for (index, part) in job.parts().enumerate() {
-            all.camera(&part, index < PRELOADED_MAX);
+            let mut files = job.files.iter().filter(|file| part.has(file));
+            all.camera(&part, files.next(), index < PRELOADED_MAX);
+            files.for_each(|file| all.camera(&part, Some(file), index < PRELOADED_MAX));
         }
         all.page.markup("</div>\n");
         all.stills();
@@ -77,13 +79,16 @@ impl<'a> LinkPage<'a> {
         self.page.markup("</a>");
     }
 
-    fn camera(&mut self, part: &JobPart<'_>, is_preloaded: bool) {
+    fn camera(&mut self, part: &JobPart<'_>, file: Option<&ExportedFile>, is_preloaded: bool) {
         let job = self.job;
         let (name, [from, to]) = (
             job.names.of_camera(part.stream.camera()),
             [part.range.0, part.range.1].map(|at| at.0.to_string()),
         );
-        let heading = part.clip.map_or_else(|| name.to_owned(), |index| format!("{}. {name}", index + 1));
+        let mut heading = part.clip.map_or_else(|| name.to_owned(), |index| format!("{}. {name}", index + 1));
+        if let Some(stream) = file.and_then(|file| file.stand_in.as_ref()) {
+            heading += &format!(", stream {stream}");
+        }
         self.page.open(
             "section class=\"camera\"",
             &[("aria-label", &heading), ("data-name", name), ("data-from", &from), ("data-to", &to)],
@@ -95,7 +100,7 @@ impl<'a> LinkPage<'a> {
             self.page.text(part.note);
             self.page.markup("</p>\n");
         }
-        match job.files.iter().find(|file| part.has(file)) {
+        match file {
             Some(file) => {
                 self.player(file, is_preloaded);
                 self.gaps(file);
@@ -133,6 +138,7 @@ impl<'a> LinkPage<'a> {
         if file.check.as_ref().is_some_and(|check| check.verdict == FileVerdict::Failed) {
             page.warning("This video failed the sender's own check. The report says why.");
         }
+        file.stand_in_note().iter().for_each(|note| page.element("p", note));
         if file.incomplete {
             page.warning("This video is incomplete: a server that has a part of it was down.");
         }

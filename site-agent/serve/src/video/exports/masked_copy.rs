@@ -23,6 +23,9 @@ pub(super) fn check(job: &Job, masking: &Masking) -> Result<(), ApiError> {
     if job.streams.len() > 1 || !job.clips.is_empty() {
         return Err(ApiError::invalid("cameras", "a masked copy is of one camera, without clips or stills"));
     }
+    if job.other_streams {
+        return Err(ApiError::invalid("other_streams", "masks fit only one stream: name it as `stream`"));
+    }
     if job.to_us.since(job.from_us) > LENGTH_MAX {
         return Err(ApiError::invalid("to_us", "a masked copy is at most 30 minutes long"));
     }

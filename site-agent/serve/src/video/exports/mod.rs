@@ -29,7 +29,7 @@ use std::io::{self, Write};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use api::footage::{ExportReport, Job, JobState, REPORT_FILE};
+use api::footage::{ExportReport, Job, JobPart, JobState, REPORT_FILE};
 use audit::Record;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -55,6 +55,8 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 const AGEING_INTERVAL: Duration = Duration::from_secs(2);
 /// Cases whose viewing copies are made at the same time.
 const CONVERTING_MAX: usize = 4;
+/// The files that the control log takes of a case besides its report. Originals, stand-ins and stills always fit.
+const PICTURE_FILES_MAX: usize = 64;
 
 /// Writes the videos of one job after the other, until the API has ended. A case fetches its footage and makes its viewing copies
 /// beside that, so that no other job waits for either.
@@ -138,14 +140,23 @@ impl ApiState {
             // The hub took it just before a crash. A second export would have other bytes.
             return self.exports.hand_over(&job.id).map(|()| Vec::new()).map_err(ApiError::internal);
         }
-        let (folder, count) = (self.exports.folder(&job.id), job.parts().count());
+        // Chosen before any file is written, so that footage which arrives meanwhile is in one of the two.
+        let stand_ins = job.parts().map(|part| self.stand_in_for_part(job, &part));
+        let stand_ins = stand_ins.collect::<Result<Vec<_>, _>>()?;
+        let mut parts = Vec::new();
+        for (part, stand_in) in job.parts().zip(&stand_ins) {
+            parts.push(part);
+            parts.extend(stand_in.as_ref().map(|stream| JobPart { stream, ..part }));
+        }
+        let folder = self.exports.folder(&job.id);
+        let count = parts.len();
         self.exports
             .change_job(&job.id, |job| (job.state, job.detail) = (JobState::Running, String::new()))
             .map_err(ApiError::internal)?;
         fs::create_dir_all(&folder).map_err(ApiError::internal)?;
         let progress = |cameras: f64| self.exports.set_progress(&job.id, cameras / count as f64);
         let (mut streams, mut cameras_done) = (Vec::new(), 0.0);
-        for part in job.parts() {
+        for part in parts {
             let one = self.export_stream(job, &part, &folder, &|done| progress(cameras_done + done))?;
             cameras_done +=
                 if one.as_ref().is_some_and(|one| one.to_convert.is_some()) { ORIGINAL_SHARE } else { 1.0 };
@@ -165,7 +176,9 @@ impl ApiState {
 
     /// The viewing copies, the stills and the report.
     fn write_rest(&self, mut job: Job, mut streams: Vec<ExportedStream>) -> Result<(), ApiError> {
-        let (folder, count) = (self.exports.folder(&job.id), job.parts().count() as f64);
+        let folder = self.exports.folder(&job.id);
+        let count = job.parts().count().max(streams.len()) as f64;
+        let mut copies_left = PICTURE_FILES_MAX.saturating_sub(streams.len() + job.stills.len());
         let progress = |cameras: f64| self.exports.set_progress(&job.id, cameras / count);
         let to_convert = streams.iter().filter(|one| one.to_convert.is_some()).count();
         let mut cameras_done = count - to_convert as f64 * (1.0 - ORIGINAL_SHARE);
@@ -197,9 +210,16 @@ impl ApiState {
                 continue;
             }
             let file = &mut reported.file;
-            match copies.make(file, length, &go_on) {
-                Ok(copy) => file.viewing_copy = Some(copy),
-                Err(why) => file.no_viewing_copy = Some(why.to_string()),
+            match (copies_left > 0).then(|| copies.make(file, length, &go_on)) {
+                Some(Ok(copy)) => {
+                    file.viewing_copy = Some(copy);
+                    copies_left -= 1;
+                }
+                Some(Err(why)) => file.no_viewing_copy = Some(why.to_string()),
+                None => {
+                    file.no_viewing_copy =
+                        Some(format!("a case has at most {PICTURE_FILES_MAX} videos and stills"))
+                }
             }
             cameras_done += 1.0 - ORIGINAL_SHARE;
             let store = |job: &mut Job| job.files[index].clone_from(file);

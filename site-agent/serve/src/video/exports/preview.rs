@@ -1,9 +1,12 @@
 //! How much of a range an export would contain, in words. Pure.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api::status::human;
 use archive::coverage::{RecordingCompleteness, Span, SpanKind};
+
+use crate::context::stand_ins::StandIn;
 
 /// Added up over the cameras of an export.
 #[derive(Debug, Default)]
@@ -70,6 +73,21 @@ impl Amounts {
         }
         parts.join("; ")
     }
+}
+
+/// The end of a message that says what other streams have, and whether the export takes it. Empty if they add nothing.
+pub(super) fn describe_stand_ins(stand_ins: &[StandIn], are_taken: bool) -> String {
+    if stand_ins.is_empty() {
+        return String::new();
+    }
+    let names = BTreeSet::from_iter(stand_ins.iter().map(|one| format!("\"{}\"", one.stream.stream())));
+    let names = Vec::from_iter(names).join(" or ");
+    let length = seconds(stand_ins.iter().map(|one| one.adds).sum());
+    let outcome = match are_taken {
+        true => "is added wherever footage is left out",
+        false => "--other-streams adds (`other_streams` in the API)",
+    };
+    format!("; {length} of that are here in the stream {names}, which {outcome}")
 }
 
 fn seconds(length: Duration) -> String {

@@ -50,10 +50,11 @@ pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) 
     page.markup("</table>\n");
     for part in job.parts() {
         let camera = job.part_title(&part);
-        match files.iter().find(|one| part.has(&one.file)) {
-            Some(one) => warnings(&camera, one).iter().for_each(|text| page.warning(text)),
-            None => page.warning(&format!("{camera} has no file: {}.", job.why_no_file())),
+        let mut own = files.iter().filter(|one| part.has(&one.file)).peekable();
+        if own.peek().is_none() {
+            page.warning(&format!("{camera} has no file: {}.", job.why_no_file()));
         }
+        own.flat_map(|one| warnings(&camera, one)).for_each(|text| page.warning(&text));
     }
     files.iter().for_each(|one| file_section(&mut page, job, one, &times));
     let still = |still: &CaseStill| {
@@ -97,7 +98,8 @@ fn warnings(camera: &str, ReportedFile { file, report }: &ReportedFile) -> Vec<S
         .then(|| format!("{camera}: {}", self::verdict(report)));
     let incomplete = file.incomplete.then(|| format!("{camera}: incomplete, since a hub node was down."));
     let stopped = file.stopped.as_ref().map(|why| format!("{camera}: the file ends early: {why}."));
-    [verdict, incomplete, stopped].into_iter().flatten().collect()
+    let stand_in = file.stand_in_note().map(|note| format!("{camera}, {}: {note}", file.name));
+    [stand_in, verdict, incomplete, stopped].into_iter().flatten().collect()
 }
 
 fn file_section(

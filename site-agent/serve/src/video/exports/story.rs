@@ -66,12 +66,17 @@ fn make_still(
 ) -> Result<StillFile, ApiError> {
     let query = StreamQuery { stream: job.streams.first().map(|stream| stream.stream().to_owned()) };
     let (site, stream) = resolve_stream(shared, job.site.as_str(), &moment.camera, &query)?;
-    let (footage, skip) = read(&shared.footage(&site, &stream, job.sight(&moment.camera)), moment.at_us)?;
+    let sight = job.sight(&moment.camera);
+    let wanted = job.other_streams.then(|| shared.footage(&site, &stream, sight.clone()));
+    let stand_in = wanted.and_then(|wanted| shared.stand_in_for_still(&wanted, moment.at_us));
+    let (footage, skip) =
+        read(&shared.footage(&site, stand_in.as_ref().unwrap_or(&stream), sight), moment.at_us)?;
     // The daemon's runtime may end while this thread still works.
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(ApiError::internal)?;
     let picture = runtime.block_on(decode(footage, skip, FULL_WIDTH))?;
-    let name = format!("still-{number:02}_{site}_{}.jpg", stream.camera());
+    let suffix = stand_in.map(|other| format!("_{}", other.stream())).unwrap_or_default();
+    let name = format!("still-{number:02}_{site}_{}{suffix}.jpg", stream.camera());
     let mut file =
         ExportFile::create(shared.served.archive.footage_keys(), &shared.exports.folder(&job.id).join(&name))
             .map_err(ApiError::internal)?;

@@ -13,6 +13,7 @@ use media::proof::DeclaredCase;
 use media::seekable::SeekableWriter;
 use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, Selection};
 use service::compat::Release;
+use wire::StreamId;
 use wire::shares::SharedLimit;
 
 use super::check::{self, Checked, file_check};
@@ -45,6 +46,21 @@ struct WrittenFile {
 }
 
 impl ApiState {
+    /// The stream that gets a file besides that of this part, if the job allows one.
+    pub(super) fn stand_in_for_part(
+        &self,
+        job: &Job,
+        part: &JobPart<'_>,
+    ) -> Result<Option<StreamId>, ApiError> {
+        if !job.other_streams {
+            return Ok(None);
+        }
+        let footage = self.footage(&job.site, part.stream, job.sight(part.stream.camera()));
+        let stand_in =
+            self.stand_in_for_export(&footage, part.range, create::recorder_choice(job)?.as_ref())?;
+        Ok(stand_in.map(|one| one.stream))
+    }
+
     /// `None` if nothing was recorded. `progress` returns whether the job is still wanted.
     pub(super) fn export_stream(
         &self,
@@ -59,7 +75,9 @@ impl ApiState {
             Err(ExportError::NoSuchRecorder(_)) => return Ok(None),
             selection => selection?,
         };
-        if !job.incomplete {
+        let stand_in = (!job.streams.contains(stream)).then(|| stream.stream().to_owned());
+        // What a stand-in lacks is marked in its file, and must not cost the others.
+        if !job.incomplete && stand_in.is_none() {
             check_complete(&selection, range)?;
         }
         let plan = match selection.plan(&footage, false) {
@@ -95,6 +113,7 @@ impl ApiState {
         let file = ExportedFile {
             name,
             camera: stream.camera().to_owned(),
+            stand_in,
             bytes,
             // The plan counts only those between the first and the last picture.
             gaps: gaps.max(report.gaps.len()),
