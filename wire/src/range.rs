@@ -8,6 +8,10 @@ use std::ops::Range;
 
 use crate::proto;
 
+/// The most ranges of one set that a message carries, in about 600 KB. A stream that is only sent now and then gathers more in
+/// some weeks.
+pub const MESSAGE_RANGES_MAX: usize = 50_000;
+
 /// A set of `u64`. Its size depends on the number of gaps.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct RangeSet {
@@ -99,7 +103,10 @@ impl RangeSet {
     /// The numbers that are not in `other`.
     pub fn difference(&self, other: &Self) -> Self {
         let mut rest = self.clone();
-        other.iter().for_each(|range| rest.remove(range));
+        // Only the overlapping ranges are visited, so a small set is compared quickly with a large one.
+        let (Some(first), Some(last)) = (self.first(), self.iter().next_back()) else { return rest };
+        let overlapping = other.ranges.range(..last.end).rev().take_while(|(_, end)| **end > first);
+        overlapping.for_each(|(start, end)| rest.remove(*start..*end));
         rest
     }
 
@@ -141,6 +148,10 @@ impl RangeSet {
 
     /// Empty and overlapping ranges are accepted.
     pub fn from_proto(ranges: &[proto::Range]) -> Self {
+        // What `to_proto` has written is read in linear time.
+        if ranges.iter().all(|range| range.start < range.end) && ranges.is_sorted_by(|a, b| a.end < b.start) {
+            return Self { ranges: ranges.iter().map(|range| (range.start, range.end)).collect() };
+        }
         ranges.iter().map(|range| range.start..range.end).collect()
     }
 }

@@ -24,6 +24,8 @@ use crate::restorer::{RestoreSettings, Restorer};
 
 /// How long the hub may take after the handshake to report what it has; enough for slow links.
 const HAVE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The wait goes on while so much travels in that time, since the lists of a thin line's holes can have many megabytes.
+const HAVE_PROGRESS_BYTES: u64 = 2 << 20;
 
 /// When a hub that takes no footage from cards is asked again. The pause doubles each time: a node that has just started may
 /// not have heard the others yet, and those may be updated later.
@@ -138,9 +140,16 @@ impl ReplicationSession {
 
 /// Ends the connection if the hub doesn't report what it has.
 async fn check_progress(shared: Arc<SenderContext>) -> anyhow::Result<()> {
-    tokio::time::sleep(HAVE_TIMEOUT).await;
-    if shared.running_since.get().is_none() {
-        anyhow::bail!("the hub didn't report what it has within {} s", HAVE_TIMEOUT.as_secs());
+    let carried = || {
+        let stats = shared.connection.stats();
+        stats.udp_rx.bytes + stats.udp_tx.bytes
+    };
+    while shared.running_since.get().is_none() {
+        let before = carried();
+        tokio::time::sleep(HAVE_TIMEOUT).await;
+        if shared.running_since.get().is_none() && carried() - before < HAVE_PROGRESS_BYTES {
+            anyhow::bail!("the hub didn't report what it has within {} s", HAVE_TIMEOUT.as_secs());
+        }
     }
     std::future::pending().await
 }

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use prost::Message;
 
 use super::hub_messages::WANT_RANGES_MAX;
+use super::overflow::Overflow;
 pub use super::peer::Peer;
 use super::settled::{
     FAN_OUT, LedgerBucket, LedgerNameCodec, LedgerSetDigest, SettledLedgers, UNSPLIT_BUCKET_LEDGERS_MAX,
@@ -17,9 +18,9 @@ pub use super::vault_view::{KnownSegment, SiteVaultView, VaultView};
 use crate::entry::Entry;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
 use crate::proto;
-use crate::range::RangeSet;
+use crate::range::{MESSAGE_RANGES_MAX, RangeSet};
 
-/// The approximate size of a Have message. The ranges of one ledger are not split.
+/// The approximate size of a Have message. One ledger alone may exceed it.
 const HAVE_BYTES: usize = 1 << 20;
 
 /// The largest size of a ledger's name in a message.
@@ -174,6 +175,7 @@ impl HubSession {
         let (mut have, mut bytes, mut names) = (proto::Have::default(), 0, LedgerNameCodec::default());
         for ledger in ledgers {
             let mut held = self.peer.ledger_held(view, ledger);
+            let overflow = Overflow::split_off(&mut held);
             let more = held.encoded_len() + NAME_BYTES_MAX;
             if bytes + more > HAVE_BYTES && !have.ledgers.is_empty() {
                 self.send_control(proto::hub_message::Kind::Have(std::mem::take(&mut have)));
@@ -182,6 +184,13 @@ impl HubSession {
             bytes += more;
             held.ledger = Some(names.write(ledger));
             have.ledgers.push(held);
+            if let Some(Overflow { acked, received }) = overflow {
+                self.send_control(proto::hub_message::Kind::Have(std::mem::take(&mut have)));
+                bytes = 0;
+                names = LedgerNameCodec::default();
+                self.ack(ledger, &acked, proto::Durability::Node);
+                self.tell_received(ledger, &received);
+            }
         }
         for some in splits.chunks(SPLITS_PER_HAVE) {
             if !have.ledgers.is_empty() || !have.splits.is_empty() {
@@ -283,6 +292,10 @@ impl HubSession {
         if self.ledgers.contains(ledger) {
             self.resend(ledger, number);
         }
+        // A recovered segment was counting on these parts.
+        if let Some((later, number)) = self.aliases.get(&(ledger.clone(), number)).cloned() {
+            self.resend(&later, number);
+        }
     }
 
     /// The vault's copy of a segment is damaged. The site may still have it.
@@ -357,25 +370,29 @@ impl HubSession {
         let safe =
             segments.intersection(&self.peer.durable(view, ledger)).union(&others.difference(&received));
         self.ack(ledger, &safe, proto::Durability::Node);
-        let received = received.difference(&safe);
-        if self.peer == Peer::Site && !received.is_empty() {
-            let received = proto::Received { ledger: Some(ledger.to_proto()), seqs: received.to_proto() };
+        if self.peer == Peer::Site {
+            self.tell_received(ledger, &received.difference(&safe));
+        }
+    }
+
+    fn tell_received(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
+        for seqs in seqs.to_proto().chunks(MESSAGE_RANGES_MAX) {
+            let received = proto::Received { ledger: Some(ledger.to_proto()), seqs: seqs.to_vec() };
             self.send_control(proto::hub_message::Kind::Received(received));
         }
     }
 
     fn ack(&mut self, ledger: &LedgerId, seqs: &RangeSet, class: proto::Durability) {
-        if seqs.is_empty() {
-            return;
+        for seqs in seqs.to_proto().chunks(MESSAGE_RANGES_MAX) {
+            let ack = proto::Ack {
+                ledger: Some(ledger.to_proto()),
+                seqs: seqs.to_vec(),
+                vault: bytes::Bytes::copy_from_slice(&self.vault.0),
+                generation: self.generation,
+                class: class.into(),
+            };
+            self.send_control(proto::hub_message::Kind::Ack(ack));
         }
-        let ack = proto::Ack {
-            ledger: Some(ledger.to_proto()),
-            seqs: seqs.to_proto(),
-            vault: bytes::Bytes::copy_from_slice(&self.vault.0),
-            generation: self.generation,
-            class: class.into(),
-        };
-        self.send_control(proto::hub_message::Kind::Ack(ack));
     }
 
     fn resend(&mut self, ledger: &LedgerId, number: SegmentNumber) {

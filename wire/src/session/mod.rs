@@ -17,6 +17,7 @@ mod hub_messages;
 mod ledger;
 mod ledger_summary;
 mod offering;
+mod overflow;
 mod owed;
 mod peer;
 pub mod recall;

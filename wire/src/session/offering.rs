@@ -11,7 +11,7 @@ use super::settled::{DifferingBuckets, LedgerNameCodec, SettledLedgers, is_settl
 use crate::id::LedgerId;
 use crate::policy::SessionPolicies;
 use crate::proto;
-use crate::range::RangeSet;
+use crate::range::{MESSAGE_RANGES_MAX, RangeSet};
 use crate::session::ledger_summary::LedgerSummary;
 
 /// Ledgers in one Offer message, to stay far below the frame limit.
@@ -117,7 +117,17 @@ fn offers<'a>(ledgers: impl Iterator<Item = &'a LedgerSummary>) -> Vec<proto::Of
         let state = |facts: &&LedgerSummary| state_of(facts, names.write(&facts.ledger));
         proto::Offer { ledgers: facts.iter().map(state).collect(), ..Default::default() }
     };
-    let mut offers: Vec<_> = facts.chunks(LEDGERS_MAX).map(one).collect();
+    let mut offers = Vec::new();
+    let mut first = 0;
+    let mut ranges = 0;
+    for (at, ledger) in facts.iter().enumerate() {
+        ranges += ledger.gone.range_count();
+        if at + 1 - first == LEDGERS_MAX || ranges >= MESSAGE_RANGES_MAX || at + 1 == facts.len() {
+            offers.push(one(&facts[first..=at]));
+            first = at + 1;
+            ranges = 0;
+        }
+    }
     if offers.is_empty() {
         offers.push(proto::Offer::default());
     }
@@ -128,12 +138,15 @@ fn offers<'a>(ledgers: impl Iterator<Item = &'a LedgerSummary>) -> Vec<proto::Of
 }
 
 pub(super) fn state_of(facts: &LedgerSummary, name: proto::Ledger) -> proto::LedgerState {
+    // The ledger's tombstones name the rest.
+    let mut gone = facts.gone.to_proto();
+    gone.truncate(MESSAGE_RANGES_MAX);
     proto::LedgerState {
         ledger: Some(name),
         floor: 0,
         next: facts.next.0,
         ended: facts.ended,
-        gone: facts.gone.to_proto(),
+        gone,
         opened_us: facts.opened.0,
         ..Default::default()
     }

@@ -5,6 +5,7 @@
 //! checked where they could be broken: at every message, and when everything is quiet.
 
 mod directed;
+mod holes;
 mod kinds;
 mod link;
 mod lost;

@@ -11,6 +11,7 @@ use anyhow::Context;
 use archive::{Archive, ArchiveEvent, LedgerRecord};
 use sender::batch::{Batch, pack};
 use wire::proto::{Recall, RecallScope, Recalled, RecalledLedger};
+use wire::range::MESSAGE_RANGES_MAX;
 use wire::session::recall::{RecallBatch, RecallSender, digest};
 use wire::session::settled::LedgerSetDigest;
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, Seq, SiteId, frame};
@@ -123,12 +124,18 @@ async fn tell(
 ) -> anyhow::Result<Option<Seq>> {
     let mut next = step.seqs.end;
     let Some(record) = view.ledger(&step.ledger) else { return Ok(Some(Seq(next))) };
-    if step.new {
-        let held = match is_partners(&step.ledger) {
+    // A site applies the latest description to the entries that follow, so a long list of ranges can be told step by step.
+    let is_long = record.held_ranges.len() + record.gone_ranges.len() + record.elsewhere().range_count()
+        > MESSAGE_RANGES_MAX;
+    if step.new || is_long {
+        let mut held = match is_partners(&step.ledger) {
             true => RangeSet::new(), // `PartnerArrivals` tells that
             false => record.durable().union(&record.gone()).union(&record.elsewhere()),
         };
-        describe(send, &step.ledger, &record, &held).await?;
+        if is_long {
+            held = RangeSet::from(step.seqs.clone()).intersection(&held);
+        }
+        describe(send, &step.ledger, &record, held.to_proto()).await?;
     }
     let (archive, ledger) = (view.archive.clone(), step.ledger);
     let packed = tokio::task::spawn_blocking(move || pack(&archive, &ledger, step.seqs));
@@ -150,13 +157,13 @@ async fn describe(
     send: &mut quinn::SendStream,
     ledger: &LedgerId,
     record: &LedgerRecord,
-    held: &RangeSet,
+    held: Vec<wire::proto::Range>,
 ) -> anyhow::Result<()> {
     let ledgers = vec![RecalledLedger {
         ledger: Some(ledger.to_proto()),
         opened_us: record.opened_us,
         kind: record.writer().into(),
-        held: held.to_proto(),
+        held,
     }];
     frame::write(send, &Recalled { ledgers, ..Default::default() }).await.context("tell of a ledger")
 }
@@ -178,7 +185,9 @@ impl PartnerArrivals {
         });
         for (ledger, record) in changed {
             let (_, told) = self.0.insert(ledger.clone(), (record.bytes, record.held())).unwrap_or_default();
-            describe(send, &ledger, &record, &record.held().difference(&told)).await?;
+            for held in record.held().difference(&told).to_proto().chunks(MESSAGE_RANGES_MAX) {
+                describe(send, &ledger, &record, held.to_vec()).await?;
+            }
         }
         Ok(())
     }
