@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::clock;
+use crate::{SiteId, clock};
 
 /// A limit counts as reached for this long, so that an alert for it isn't begun and ended in turn.
 pub const REMEMBERED_FOR: Duration = Duration::from_secs(300);
@@ -106,8 +106,16 @@ pub const LEDGERS_OF_SITE: Limit = Limit {
     what: "recordings of one site, of which each restart begins one for each stream",
     max: 100_000,
     setting: None,
-    beyond: "The hub takes no further recording of that site until older ones have expired.",
+    beyond: "The hub takes new recordings only once they have lasted for five minutes, and a sixteenth more at most. The others wait at the site until older ones have expired.",
     advice: "Find out why the site's agent restarts so often.",
+};
+pub const UNFINISHED_MIB: Limit = Limit {
+    name: "unfinished_mib",
+    what: "MiB of one site's unfinished segments at one node",
+    max: 8_192,
+    setting: None,
+    beyond: "The node saves what it has of the oldest ones as footage, and the site has to send those again. New footage goes on arriving.",
+    advice: "Update the site's agent, so that it sends only streams that fit its line, or lower its `archive.segment_s`.",
 };
 pub const WAITING_HEARTBEATS: Limit = Limit {
     name: "waiting_heartbeats",
@@ -140,7 +148,7 @@ pub const STATE_MIB: Limit = Limit {
     advice: "Divide the sites between two hubs.",
 };
 
-pub const ALL: [&Limit; 15] = [
+pub const ALL: [&Limit; 16] = [
     &SITES_OF_NODE,
     &STANDBY_STREAMS,
     &STANDBY_CAMERAS,
@@ -152,6 +160,7 @@ pub const ALL: [&Limit; 15] = [
     &OPEN_FILES,
     &TUNNELS,
     &LEDGERS_OF_SITE,
+    &UNFINISHED_MIB,
     &WAITING_HEARTBEATS,
     &WAITING_REPORTS,
     &WAITING_PROPOSALS,
@@ -160,6 +169,8 @@ pub const ALL: [&Limit; 15] = [
 
 /// When each was last reached in this process, by name.
 static REACHED: Mutex<BTreeMap<&str, Instant>> = Mutex::new(BTreeMap::new());
+/// When each site last reached a limit of its own in this process.
+static REACHED_BY_SITE: Mutex<BTreeMap<(&str, SiteId), Instant>> = Mutex::new(BTreeMap::new());
 
 impl Limit {
     pub fn named(name: &str) -> Option<&'static Self> {
@@ -168,6 +179,18 @@ impl Limit {
 
     pub fn note_reached(&self) {
         REACHED.lock().insert(self.name, clock::now());
+    }
+
+    /// Notes that one site has reached the limit, so that the problem names it.
+    pub fn note_reached_by(&self, site: &SiteId) {
+        REACHED_BY_SITE.lock().insert((self.name, site.clone()), clock::now());
+    }
+
+    /// The sites that have reached the limit within [`REMEMBERED_FOR`].
+    pub fn reached_by(&self) -> Vec<SiteId> {
+        let mut reached = REACHED_BY_SITE.lock();
+        reached.retain(|_, at| clock::since(*at) < REMEMBERED_FOR);
+        reached.keys().filter(|(name, _)| *name == self.name).map(|(_, site)| site.clone()).collect()
     }
 
     pub fn was_reached(&self) -> bool {
@@ -183,9 +206,12 @@ mod tests {
     async fn a_limit_counts_as_reached_for_five_minutes() {
         assert!(ALL.iter().all(|limit| Limit::named(limit.name) == Some(limit)), "names are distinct");
         STATE_MIB.note_reached();
+        let site = SiteId::new("shop-1").unwrap();
+        UNFINISHED_MIB.note_reached_by(&site);
         tokio::time::advance(REMEMBERED_FOR - Duration::from_secs(1)).await;
         assert!(STATE_MIB.was_reached() && !NODES.was_reached());
+        assert_eq!((UNFINISHED_MIB.reached_by(), LEDGERS_OF_SITE.reached_by()), (vec![site], vec![]));
         tokio::time::advance(Duration::from_secs(1)).await;
-        assert!(!STATE_MIB.was_reached());
+        assert!(!STATE_MIB.was_reached() && UNFINISHED_MIB.reached_by().is_empty());
     }
 }

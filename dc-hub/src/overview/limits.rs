@@ -24,6 +24,9 @@ pub(crate) fn of_node(connected: usize, sites_max: usize) -> Vec<LimitUse> {
             None => all.push(LimitUse::reached(limit, None)),
         }
     }
+    for limit in limits::ALL {
+        all.extend(limit.reached_by().iter().map(|site| LimitUse::reached(limit, Some(site))));
+    }
     all
 }
 

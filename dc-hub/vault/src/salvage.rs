@@ -7,6 +7,8 @@
 //!
 //! A salvage that turns out to be needless is only a second copy: the recorder can still send its segment whole.
 
+mod header;
+mod limit;
 mod pieces;
 mod stalls;
 
@@ -18,6 +20,7 @@ use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, proto};
 
 use crate::journal::JournaledSegment;
 use crate::vault::{Vault, VaultError};
+pub use limit::{STALLED_AFTER, UnfinishedLimit};
 use pieces::piece;
 pub use stalls::Stalls;
 
@@ -94,12 +97,29 @@ pub async fn salvage_stalled_segment(
         Ok::<_, VaultError>(matches!(fate, TailFate::Enter { .. }))
     };
     salvage.await.unwrap_or_else(|error| {
-        tracing::warn!(
-            ledger = %tail.ledger, segment = %tail.segment, %error,
-            "can't recover an unfinished segment; trying again later",
-        );
-        vault.journal().parts(&tail.ledger, tail.segment) != tail.parts
+        warn_of_failure(tail, &error);
+        has_lost_parts(vault, tail)
     })
+}
+
+/// Saves an unfinished segment that [`UnfinishedLimit`] evicts. The result and the caller's duties are those of
+/// [`salvage_stalled_segment`].
+pub async fn salvage_evicted_segment(vault: &Vault, tail: &JournaledSegment) -> bool {
+    if let Err(error) = enter(vault, tail, 0).await {
+        warn_of_failure(tail, &error);
+    }
+    has_lost_parts(vault, tail)
+}
+
+fn has_lost_parts(vault: &Vault, tail: &JournaledSegment) -> bool {
+    !tail.parts.difference(&vault.journal().parts(&tail.ledger, tail.segment)).is_empty()
+}
+
+fn warn_of_failure(tail: &JournaledSegment, error: &VaultError) {
+    tracing::warn!(
+        ledger = %tail.ledger, segment = %tail.segment, %error,
+        "can't recover an unfinished segment; trying again later",
+    );
 }
 
 /// Saves an unfinished segment whose sender is gone, or has moved to another node.
@@ -260,7 +280,8 @@ async fn enter(vault: &Vault, tail: &JournaledSegment, from: u32) -> Result<bool
         // The vault is the only writer of this ledger, so segment numbers and entry numbers are the same.
         let number = SegmentNumber(vault.archive().ledger(&ledger).map_or(0, |record| record.next));
         let (shared, wanted) = (vault.clone(), tail.clone());
-        let put_together = tokio::task::spawn_blocking(move || piece(&shared, &wanted, from, number));
+        let into = ledger.clone();
+        let put_together = tokio::task::spawn_blocking(move || piece(&shared, &wanted, from, &into, number));
         let Some(piece) = put_together.await.map_err(|_| ArchiveError::Closed)?? else { break };
         failpoint::reached("salvage/assembled");
         let salvage = proto::Salvage {

@@ -19,6 +19,8 @@ use super::context::SenderContext;
 const DISK_FULL_RETRY: Duration = Duration::from_secs(1);
 /// Update interval of the link's metrics in the status.
 const STATUS_INTERVAL: Duration = Duration::from_millis(500);
+/// The status lists so many refused ledgers. A hub at its limit may refuse thousands.
+const QUARANTINED_LISTED_MAX: usize = 1000;
 
 /// Passes the hub's messages to the session.
 pub(crate) async fn read(
@@ -235,7 +237,7 @@ async fn perform(
             let line = format!("{ledger}: {detail}");
             shared.source.status.set_received(ledger, wire::RangeSet::new());
             shared.source.status.update(|state| {
-                if !state.quarantined.contains(&line) {
+                if state.quarantined.len() < QUARANTINED_LISTED_MAX && !state.quarantined.contains(&line) {
                     state.quarantined.push(line.clone());
                 }
             });

@@ -46,7 +46,7 @@ pub const MODULES_MAX_RANGE: RangeInclusive<u64> = 0..=10_000;
 /// days at least.
 pub const LEDGERS_PER_SITE_MAX: usize = limits::LEDGERS_OF_SITE.max;
 /// Unfinished segments of one site: four segments of 10 s of each of 400 streams with 4 Mbit/s.
-pub const TAIL_BYTES_PER_SITE_MAX: u64 = 8 << 30;
+pub const TAIL_BYTES_PER_SITE_MAX: u64 = (limits::UNFINISHED_MIB.max as u64) << 20;
 
 /// Memory for what sites send: parts of 2.5 MiB from each of them at the same time, with a reserve. The minimum leaves
 /// room for other parts beside one of the largest size.

@@ -16,6 +16,7 @@ use tokio::task::JoinSet;
 use tokio_util::task::AbortOnDropHandle;
 use vault::backlog::{Backlog, DurableParts};
 use vault::journal::NewJournalPart;
+use wire::limits::UNFINISHED_MIB;
 use wire::{LedgerId, OriginKind, SegmentNumber, UnixMicros, frame, proto};
 
 use super::memory::Reservation;
@@ -31,6 +32,8 @@ const UNSYNCED_PARTS_MAX: usize = 64;
 const LARGE_PART_BYTES: usize = 16 << 10;
 /// A stream that isn't read for this long must not use up the connection's window.
 const UNREAD_MAX: Duration = Duration::from_millis(20);
+/// How often a waiting part looks for room among the unfinished segments.
+const ROOM_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The code for stopping a stream whose part took too long to arrive.
 const TOO_SLOW: VarInt = VarInt::from_u32(1);
 
@@ -104,6 +107,7 @@ async fn receive(
         return Ok(Some((reader, None)));
     }
     let Some(part) = check(peer, message, memory).await? else { return Ok(Some((reader, None))) };
+    leave_unread(peer, await_salvage(peer)).await;
     if part.live {
         leave_unread(peer, peer.downlink.vault.await_room_for_live(&part.tail)).await;
     } else if leave_unread(peer, backlog.take(&part.tail)).await {
@@ -111,6 +115,14 @@ async fn receive(
         return Ok(Some((reader, None)));
     }
     Ok(Some((reader, Some(part))))
+}
+
+/// Waits while the site's unfinished segments leave no room. The control stream's task makes some.
+async fn await_salvage(peer: &SiteConnection) {
+    while peer.unfinished_limit().is_full(peer.downlink.vault.unfinished_bytes(&peer.site)) {
+        UNFINISHED_MIB.note_reached_by(&peer.site);
+        tokio::time::sleep(ROOM_POLL_INTERVAL).await;
+    }
 }
 
 struct ArrivedPart {
@@ -191,10 +203,6 @@ async fn check(
             return Ok(None);
         };
         message.data = data;
-    }
-    let kept = peer.downlink.vault.unfinished_bytes(&peer.site);
-    if kept + message.data.len() as u64 > peer.downlink.limits.tail_bytes_per_site_max {
-        bail!("the site has reached its limit for unfinished segments on this node ({kept} bytes)");
     }
     let (start, end, key) = times(&message);
     Ok(Some(VerifiedPart {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use archive::LedgerSender;
 use tokio::sync::mpsc;
+use vault::salvage::UnfinishedLimit;
 use wire::session::disk_contents::DiskContents;
 use wire::session::hub::Peer;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId};
@@ -49,6 +50,10 @@ pub(super) struct SiteConnection {
 }
 
 impl SiteConnection {
+    pub(super) fn unfinished_limit(&self) -> UnfinishedLimit {
+        UnfinishedLimit(self.downlink.limits.tail_bytes_per_site_max)
+    }
+
     /// Whether the sender is another site's machine, and not this site's partner. It may still be connected after its pair has
     /// ended: a site names it among its hosts until it has learned of that, or for a `[[host]]` section.
     pub(super) fn is_host_without_pair(&self) -> bool {

@@ -129,3 +129,22 @@ async fn a_failed_disk_shows_in_two_segments_without_an_entry() {
     salvage_abandoned_segment(&vault, &tail(&vault, 1)).await.unwrap();
     assert!(is_unwritten(&vault, &tail(&vault, 2)));
 }
+
+#[tokio::test]
+async fn evicted_pieces_borrow_a_header_although_no_segment_is_complete_and_count_towards_the_quota() {
+    let dir = tempfile::tempdir().unwrap();
+    let vault = open(&dir);
+    for (number, sent) in [(0, 1..3), (1, 0..3), (2, 1..3)] {
+        enter_segment(&vault, number).await;
+        for part in &parts(number)[sent] {
+            vault.store_part(part).await.unwrap();
+        }
+    }
+    for number in 0..3 {
+        let used = vault.archive().used_by(&site());
+        assert!(salvage_evicted_segment(&vault, &tail(&vault, number)).await);
+        let footage: usize = parts(number)[..3].iter().map(|part| part.data.len()).sum();
+        assert_eq!(vault.archive().used_by(&site()), used + footage as u64);
+    }
+    assert_eq!((salvaged(&vault), vault.unfinished_bytes(&site())), (vec![2, 2, 2], 0));
+}

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use archive::ArchiveError;
 use archive::disk_calls::{self, DiskFile};
-use bytes::Bytes;
-use media::read::{SegmentAssembler, fragment_info};
-use wire::{SegmentNumber, proto};
+use media::read::SegmentAssembler;
+use wire::{LedgerId, SegmentNumber, proto};
 
+use super::header::header;
 use crate::journal::JournaledSegment;
 use crate::vault::{Vault, VaultError};
 
@@ -19,15 +19,16 @@ pub(super) struct SalvagedSegment {
     pub(super) left: Option<u32>,
 }
 
-/// Writes the first run of readable fragments from part `from` on; `None` if there are none.
+/// Writes the first run of readable fragments from part `from` on, as a segment of the ledger `into`; `None` if there are none.
 pub(super) fn piece(
     vault: &Vault,
     tail: &JournaledSegment,
     from: u32,
+    into: &LedgerId,
     number: SegmentNumber,
 ) -> Result<Option<SalvagedSegment>, VaultError> {
     let journal = vault.journal();
-    let Some(header) = header(vault, tail)? else { return Ok(None) };
+    let Some(header) = header(vault, tail, into)? else { return Ok(None) };
     let Ok(mut making) = SegmentAssembler::begin(number, &header) else { return Ok(None) };
     let path = vault.archive().incoming_path(
         &tail.ledger,
@@ -56,25 +57,4 @@ pub(super) fn piece(
         segment.site = tail.site.as_str().to_owned(); // only a first fragment tells of it
     }
     Ok(Some(SalvagedSegment { segment, file: path, left }))
-}
-
-/// The header of the segment. If it is lost, the header of the nearest segment of the same run is used.
-fn header(vault: &Vault, tail: &JournaledSegment) -> Result<Option<Bytes>, VaultError> {
-    if let Some(header) = vault.journal().read_intact(&tail.ledger, tail.segment, 0)? {
-        return Ok(Some(header));
-    }
-    let first = vault.journal().read_intact(&tail.ledger, tail.segment, 1)?;
-    let codecs = first.and_then(|first| fragment_info(&first).ok()).map(|info| info.codecs);
-    let archive = vault.archive();
-    let Some(record) = archive.ledger(&tail.ledger) else { return Ok(None) };
-    let held = record.held().difference(&record.pruned());
-    let entries =
-        held.iter().map(|seqs| archive.entries(&tail.ledger, seqs)).collect::<Result<Vec<_>, _>>()?;
-    let segments = entries.iter().flatten().filter_map(|one| one.segment());
-    // The camera's settings may have changed in between.
-    let alike = segments.filter(|segment| codecs.as_ref().is_none_or(|codecs| *codecs == segment.codecs));
-    let Some(nearest) = alike.min_by_key(|segment| segment.number.abs_diff(tail.segment.0)) else {
-        return Ok(None);
-    };
-    Ok(Some(archive.reader(&tail.ledger, nearest)?.part(0)?))
 }

@@ -1,9 +1,10 @@
 //! Notices which unfinished segments have stopped growing. Pure.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use wire::{LedgerId, SegmentNumber};
+use wire::{LedgerId, SegmentNumber, UnixMicros};
 
 use crate::journal::JournaledSegment;
 
@@ -14,7 +15,17 @@ const DUE_MAX: usize = 256;
 #[derive(Debug)]
 pub struct Stalls {
     patience: Duration,
-    seen: BTreeMap<(LedgerId, SegmentNumber), (usize, Instant)>,
+    seen: BTreeMap<(LedgerId, SegmentNumber), Growth>,
+}
+
+/// What the last look has found of one segment.
+#[derive(Clone, Copy, Debug)]
+struct Growth {
+    parts: usize,
+    start: UnixMicros,
+    grew: Instant,
+    /// When it last grew or was due.
+    waits_since: Instant,
 }
 
 impl Stalls {
@@ -32,22 +43,34 @@ impl Stalls {
         let (before, mut due) = (std::mem::take(&mut self.seen), Vec::new());
         for tail in tails {
             let (name, parts) = ((tail.ledger.clone(), tail.segment), tail.fragments.len());
-            let mut since =
-                before.get(&name).filter(|(known, _)| *known == parts).map_or(now, |(_, since)| *since);
-            if now.saturating_duration_since(since) >= self.patience && due.len() < DUE_MAX {
+            let fresh = Growth { parts, start: tail.start, grew: now, waits_since: now };
+            let mut growth = before.get(&name).copied().filter(|known| known.parts == parts).unwrap_or(fresh);
+            if now.saturating_duration_since(growth.waits_since) >= self.patience && due.len() < DUE_MAX {
                 due.push(tail);
-                since = now;
+                growth.waits_since = now;
             }
-            self.seen.insert(name, (parts, since));
+            self.seen.insert(name, growth);
         }
         due
+    }
+
+    /// Treats a segment as new, so that one which can't be salvaged doesn't keep the others waiting.
+    pub fn postpone(&mut self, ledger: LedgerId, number: SegmentNumber) {
+        self.seen.remove(&(ledger, number));
+    }
+
+    /// For how long each segment of the last look hasn't grown. The longest time comes first, and then the oldest footage.
+    pub fn idle_times(&self, now: Instant) -> Vec<(LedgerId, SegmentNumber, Duration)> {
+        let idle = |growth: &Growth| now.saturating_duration_since(growth.grew);
+        let mut all = Vec::from_iter(&self.seen);
+        all.sort_by_key(|(_, growth)| (Reverse(idle(growth)), growth.start));
+        all.into_iter().map(|((ledger, number), growth)| (ledger.clone(), *number, idle(growth))).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use archive::fixtures::{ledger, site};
-    use wire::UnixMicros;
 
     use super::*;
     use crate::journal::JournaledFragment;
@@ -79,6 +102,9 @@ mod tests {
         assert_eq!(due(20, &[(0, 5), (1, 2), (2, 1)]), [0]);
         assert_eq!(due(39, &[(0, 5), (1, 2), (2, 1)]), [1]);
         assert_eq!(due(40, &[(0, 5), (1, 2), (2, 1)]), [0, 2]);
+        let idle = stalls.idle_times(began + Duration::from_secs(50));
+        let idle = Vec::from_iter(idle.iter().map(|(_, number, idle)| (number.0, idle.as_secs())));
+        assert_eq!(idle, [(0, 50), (1, 31), (2, 30)], "being due is no growth");
     }
 
     #[test]

@@ -40,8 +40,13 @@ impl Usage {
     }
 }
 
+/// The bytes that count towards the site's quota. Salvaged footage does, since a site can have all that it sends salvaged.
 fn bytes(record: &LedgerRecord) -> u64 {
-    record.bytes.saturating_add(record.entry_bytes)
+    match record.is_written_here() {
+        false => record.bytes.saturating_add(record.entry_bytes),
+        true if record.salvage => record.bytes,
+        true => 0,
+    }
 }
 
 #[derive(Default)]
@@ -97,17 +102,19 @@ impl Usages {
         self.totals
     }
 
-    /// Updates the usage for a changed ledger. Ledgers written by the vault itself don't count.
+    /// Updates the usage for a changed ledger. Ledgers written by the vault itself don't count towards the number.
     pub(super) fn change(&mut self, before: Option<&LedgerRecord>, now: &LedgerRecord) {
         if let Some(before) = before {
             self.remove(before);
         }
         self.totals.count(now, u64::saturating_add);
-        if now.is_written_here() {
+        if now.is_written_here() && bytes(now) == 0 {
             return;
         }
         let usage = self.sites.entry(now.site.clone()).or_default();
-        *usage.ledgers_like(now) += 1;
+        if !now.is_written_here() {
+            *usage.ledgers_like(now) += 1;
+        }
         self.using += u64::from(usage.bytes == 0 && bytes(now) > 0);
         usage.bytes = usage.bytes.saturating_add(bytes(now));
         self.bytes = self.bytes.saturating_add(bytes(now));
@@ -115,10 +122,12 @@ impl Usages {
 
     pub(super) fn remove(&mut self, record: &LedgerRecord) {
         self.totals.count(record, u64::saturating_sub);
-        if let Some(usage) = self.sites.get_mut(&record.site).filter(|_| !record.is_written_here()) {
-            let count = usage.ledgers_like(record);
-            *count = count.saturating_sub(1);
-            usage.spent.retain(|_, count| *count > 0);
+        if let Some(usage) = self.sites.get_mut(&record.site) {
+            if !record.is_written_here() {
+                let count = usage.ledgers_like(record);
+                *count = count.saturating_sub(1);
+                usage.spent.retain(|_, count| *count > 0);
+            }
             let freed = bytes(record).min(usage.bytes);
             usage.bytes -= freed;
             self.using -= u64::from(usage.bytes == 0 && freed > 0);

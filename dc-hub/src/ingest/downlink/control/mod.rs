@@ -1,6 +1,7 @@
 //! The control stream of one site. This task owns the replication session.
 
 mod entries;
+mod ledger_limit;
 mod receipts;
 mod stalled;
 
@@ -15,13 +16,14 @@ use futures::stream::FuturesUnordered;
 use takeover::heartbeats;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use vault::salvage::{Stalls, salvage_unfinished_segments};
+use vault::salvage::{STALLED_AFTER, Stalls, salvage_unfinished_segments};
 use vault::{CopiesView, VaultError};
 use wire::session::hub::{
     AssemblyResult, HubAction, HubSession, Peer, SiteVaultView, VaultView, ledgers_in_offer,
 };
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, UnixMicros, frame, proto};
 
+use self::ledger_limit::LedgerLimit;
 use super::copies::{self, Claim};
 use super::known_damage::KnownDamage;
 use super::partner_copy::PartnerWants;
@@ -62,10 +64,10 @@ pub(super) async fn run(
         lost: Vec::new(),
         offered: false,
         unanswered: PendingScrubCalls::default(),
-        has_too_many: false,
+        ledger_limit: LedgerLimit::new(peer.downlink.limits.ledgers_per_site_max),
         partner: PartnerWants::default(),
         last_pruned: None,
-        stalls: Stalls::new(stalled::STALLED_AFTER),
+        stalls: Stalls::new(STALLED_AFTER),
     };
     let mut looks = tokio::time::interval(stalled::LOOK_EVERY);
     looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -100,7 +102,12 @@ pub(super) async fn run(
                 wanted?.iter().for_each(|(ledger, seqs)| control.request_bytes(ledger, seqs));
             }
             Some(question) = next(&mut questions) => control.ask_scrub(question).await?,
-            _ = looks.tick(), if peer.copies_of.is_none() => control.salvage_stalled().await,
+            _ = looks.tick() => {
+                control.review_refused_ledgers()?;
+                if peer.copies_of.is_none() {
+                    control.salvage_stalled().await;
+                }
+            }
             Some(done) = control.completing.next() => {
                 control.handle_assembled(done.context("can't assemble segment")?);
             }
@@ -134,8 +141,7 @@ struct ControlStreamTask {
     offered: bool,
     /// Scrub requests that the site has not answered yet.
     unanswered: PendingScrubCalls,
-    /// Whether it was logged that the site has too many ledgers.
-    has_too_many: bool,
+    ledger_limit: LedgerLimit,
     partner: PartnerWants,
     /// Of the last `Pruned`. If its end is pruned here too, nothing else tells the head before the entries that follow.
     last_pruned: Option<entries::ChainPosition>,
@@ -184,6 +190,13 @@ impl ControlStreamTask {
         let may_have_pruned_footage = self.peer.kind == Peer::Node
             && ledgers.iter().any(|ledger| self.peer.downlink.vault.is_returned_in_part(ledger));
         for (ledger, state) in ledgers.iter().zip(&offer.ledgers) {
+            // Nothing of an ended ledger is sent before the answer, so any number can be refused without remembering them.
+            if state.ended
+                && let Some(why) = self.too_many(ledger, state)
+            {
+                self.send_refusal(ledger, proto::RefuseCode::Limit, &why).await?;
+                continue;
+            }
             let Some(claim) = self.claim(ledger, state).await? else { continue };
             if let Some(owed) = self.missing_entries.as_mut().filter(|_| claim == Claim::Send) {
                 owed.insert(ledger.clone(), Seq(state.next));
@@ -333,7 +346,7 @@ impl ControlStreamTask {
         state: &proto::LedgerState,
     ) -> anyhow::Result<Option<Claim>> {
         let peer = self.peer.clone();
-        if let Some(why) = self.too_many(ledger) {
+        if let Some(why) = self.too_many(ledger, state) {
             self.refuse_ledger(ledger, proto::RefuseCode::Limit, &why).await?;
             return Ok(None);
         }
@@ -360,17 +373,23 @@ impl ControlStreamTask {
     }
 
     /// Why a new ledger is refused, if the site has too many.
-    fn too_many(&mut self, ledger: &LedgerId) -> Option<String> {
-        let SiteConnection { downlink, site, .. } = &*self.peer;
-        let (archive, most) = (downlink.vault.archive(), downlink.limits.ledgers_per_site_max);
+    fn too_many(&mut self, ledger: &LedgerId, state: &proto::LedgerState) -> Option<String> {
+        let SiteConnection { downlink, site, sender, origin, .. } = &*self.peer;
+        let archive = downlink.vault.archive();
         if archive.ledger(ledger).is_some() {
             return None;
         }
-        let count = archive.usage(site).ledgers(wire::clock::wall());
-        let why = (count >= most)
-            .then(|| format!("the site has reached the per-site limit of ledgers at the hub ({count})"))?;
-        wire::limits::LEDGERS_OF_SITE.note_reached();
-        if !std::mem::replace(&mut self.has_too_many, true) {
+        let now = wire::clock::wall();
+        let count = archive.usage(site).ledgers(now);
+        let is_running = !state.ended && (sender.host.is_some() || ledger.origin == *origin);
+        let running_since = is_running.then(|| UnixMicros(state.opened_us).clamp_to_plausible());
+        let is_first_refusal = !self.ledger_limit.has_refused();
+        if self.ledger_limit.admit(count, running_since, now) {
+            return None;
+        }
+        let why = format!("the site has reached the per-site limit of ledgers at the hub ({count})");
+        wire::limits::LEDGERS_OF_SITE.note_reached_by(site);
+        if is_first_refusal {
             tracing::error!(
                 %site, why,
                 "refusing new recordings from this site. If its recorder keeps restarting, fix that; if it \
@@ -378,6 +397,21 @@ impl ControlStreamTask {
             );
         }
         Some(why)
+    }
+
+    /// Keeps the limit in the status while ledgers are refused for it. Fails once there is room, since only a new session offers
+    /// them again.
+    fn review_refused_ledgers(&self) -> anyhow::Result<()> {
+        if !self.ledger_limit.has_refused() {
+            return Ok(());
+        }
+        let now = wire::clock::wall();
+        let count = self.peer.downlink.vault.archive().usage(&self.peer.site).ledgers(now);
+        if self.ledger_limit.has_room_again(count, now) {
+            bail!("there is room for recordings that were refused: reconnecting");
+        }
+        wire::limits::LEDGERS_OF_SITE.note_reached_by(&self.peer.site);
+        Ok(())
     }
 
     /// Handles damage in the vault. Only footage of this sender can be requested again.
@@ -489,6 +523,15 @@ impl ControlStreamTask {
             bail!("{REFUSED_MAX} ledgers were refused, and the site keeps offering more: {detail}");
         }
         self.peer.ledgers.refuse(ledger);
+        self.send_refusal(ledger, code, detail).await
+    }
+
+    async fn send_refusal(
+        &mut self,
+        ledger: &LedgerId,
+        code: proto::RefuseCode,
+        detail: &str,
+    ) -> anyhow::Result<()> {
         let refuse =
             proto::Refuse { code: code.into(), detail: detail.to_owned(), ledger: Some(ledger.to_proto()) };
         heartbeats::write_message(&mut self.send, proto::hub_message::Kind::Refuse(refuse)).await
