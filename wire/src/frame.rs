@@ -31,7 +31,7 @@ pub const CONTROL_BYTES_MAX: usize = 4 << 20;
 pub const PART_BYTES_MAX: usize = 40 << 20;
 
 /// Length of the frame's header.
-const HEAD_BYTES: usize = 4;
+pub const HEAD_BYTES: usize = 4;
 
 /// The smallest allocation for a message that hasn't arrived yet.
 const STEP_BYTES: usize = 64 << 10;

@@ -86,6 +86,7 @@ pub struct SenderContext {
     /// Set when the hub node has accepted the connection. Contains the key with which to encrypt camera logins for it.
     pub welcomed: SetOnce<Bytes>,
     pub(crate) hub_opens_locked: OnceLock<bool>,
+    pub(crate) hub_takes_compressed: OnceLock<bool>,
     /// Set when the stream for heartbeats is open. Other streams must be opened after it.
     pub heartbeats_open: SetOnce<()>,
     /// Set when footage waits that only a new connection can offer: of an earlier run that has become owed, or from a card.
@@ -120,6 +121,7 @@ impl SenderContext {
             watched: Mutex::default(),
             welcomed: SetOnce::new(),
             hub_opens_locked: OnceLock::new(),
+            hub_takes_compressed: OnceLock::new(),
             heartbeats_open: SetOnce::new(),
             needs_new_offer: SetOnce::new(),
             running_since: OnceLock::new(),

@@ -13,6 +13,7 @@ use wire::{LedgerId, Seq, SiteId, frame, proto};
 
 use super::backlog::Job;
 use super::batch::{self, Batch};
+use super::compression::MessageHistory;
 use super::context::SenderContext;
 
 /// Retry interval while the disk is completely full.
@@ -27,13 +28,16 @@ pub(crate) async fn read(
     shared: Arc<SenderContext>,
     mut reader: frame::Reader<quinn::RecvStream>,
 ) -> anyhow::Result<()> {
+    let mut history = MessageHistory::default();
     while let Some(message) = reader.next::<proto::HubMessage>().await.context("read control stream")? {
+        let message = history.decompress(message)?;
         if let Some(proto::hub_message::Kind::Welcome(welcome)) = &message.kind {
             shared.side.welcomed((&shared.connection, shared.begun_boot_us), welcome)?;
             shared.source.status.set_store_interval(welcome.stores_every_s);
             shared.source.status.set_withholds_cards(!welcome.knows_cards);
             shared.source.status.set_hub_knows_pruning(welcome.knows_pruning);
             let _ = shared.hub_opens_locked.set(welcome.opens_locked);
+            let _ = shared.hub_takes_compressed.set(welcome.takes_compressed);
             if welcome.wants_restored {
                 // Before the session sees the welcome, so that they are part of its first offer.
                 let restored = shared.source.restored_summaries();
@@ -135,10 +139,11 @@ fn rejected(refuse: &proto::Refuse) -> anyhow::Error {
 /// Performs the session's outputs.
 pub(crate) async fn write(
     shared: Arc<SenderContext>,
-    mut stream: quinn::SendStream,
+    stream: quinn::SendStream,
     jobs: mpsc::Sender<Job>,
     cancel: CancellationToken,
 ) -> anyhow::Result<()> {
+    let mut stream = ControlWriter { quic: stream, history: MessageHistory::default() };
     let mut status_updates = tokio::time::interval(STATUS_INTERVAL);
     status_updates.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     update_window(&shared);
@@ -153,7 +158,7 @@ pub(crate) async fn write(
             }
         }
         while let Some(answer) = shared.next_answer() {
-            send(&mut stream, answer).await?;
+            stream.send(&shared, answer).await?;
         }
         tokio::select! {
             () = shared.wake.notified() => {}
@@ -167,10 +172,10 @@ pub(crate) async fn write(
             }
             () = cancel.cancelled() => {
                 let bye = proto::Bye { reason: proto::ByeReason::Shutdown.into(), back_in_s: 0, number: 0 };
-                send(&mut stream, proto::site_message::Kind::Bye(bye)).await?;
-                let _ = stream.finish();
+                stream.send(&shared, proto::site_message::Kind::Bye(bye)).await?;
+                let _ = stream.quic.finish();
                 // The hub closes the connection after reading this. If the link is dead, this times out.
-                let _ = tokio::time::timeout(Duration::from_secs(1), stream.stopped()).await;
+                let _ = tokio::time::timeout(Duration::from_secs(1), stream.quic.stopped()).await;
                 return Ok(());
             }
         }
@@ -179,7 +184,7 @@ pub(crate) async fn write(
 
 async fn perform(
     shared: &SenderContext,
-    stream: &mut quinn::SendStream,
+    stream: &mut ControlWriter,
     jobs: &mpsc::Sender<Job>,
     output: SiteAction,
 ) -> anyhow::Result<()> {
@@ -188,7 +193,7 @@ async fn perform(
             if let Some(proto::site_message::Kind::Offer(offer)) = &mut message.kind {
                 shared.source.name_writers(offer).context("describe the offered ledgers")?;
             }
-            frame::write(stream, &message).await.context("write control stream")?
+            frame::write(&mut stream.quic, &message).await.context("write control stream")?
         }
         SiteAction::Entries { ledger, seqs } => send_entries(shared, stream, ledger, seqs).await?,
         // The session has never more segments in progress than the channel's capacity.
@@ -249,7 +254,7 @@ async fn perform(
 
 async fn send_entries(
     shared: &SenderContext,
-    stream: &mut quinn::SendStream,
+    stream: &mut ControlWriter,
     ledger: LedgerId,
     seqs: std::ops::Range<u64>,
 ) -> anyhow::Result<()> {
@@ -273,15 +278,27 @@ async fn send_entries(
                 proto::site_message::Kind::Pruned(pruned)
             }
         };
-        send(stream, message).await?;
+        stream.send(shared, message).await?;
     }
     shared.receipts.ask_for(ledger);
     Ok(())
 }
 
-async fn send(stream: &mut quinn::SendStream, kind: proto::site_message::Kind) -> anyhow::Result<()> {
-    let message = proto::SiteMessage { kind: Some(kind) };
-    frame::write(stream, &message).await.context("write control stream")
+/// The sending half of the control stream.
+struct ControlWriter {
+    quic: quinn::SendStream,
+    history: MessageHistory,
+}
+
+impl ControlWriter {
+    /// Sends a message, compressed if the hub understands that.
+    async fn send(&mut self, shared: &SenderContext, kind: proto::site_message::Kind) -> anyhow::Result<()> {
+        let mut message = proto::SiteMessage { kind: Some(kind) };
+        if shared.hub_takes_compressed.get() == Some(&true) {
+            message = self.history.compress(message);
+        }
+        frame::write(&mut self.quic, &message).await.context("write control stream")
+    }
 }
 
 /// Allows or blocks scheduled streams, depending on the site's transfer windows, and the backlog, depending on its line.

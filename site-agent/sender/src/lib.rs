@@ -9,6 +9,7 @@
 //! | [`hosted`] | the same for what a standby has recorded for another site |
 //! | `line` | the line's rate, and the streams that fit it |
 //! | [`batch`] | packs entries into messages |
+//! | [`compression`] | shortens messages that resemble those before them |
 //! | [`replication`] | the current rules for what is sent, when and how fast |
 //! | [`around_events`], [`event_watch`] | which footage is owed of streams that are sent around events |
 //! | [`reconcile`] | what is still to be sent, in which order, how long it takes, and what is lost before |
@@ -19,6 +20,7 @@
 pub mod around_events;
 mod backlog;
 pub mod batch;
+pub mod compression;
 mod context;
 mod control;
 pub mod event_watch;

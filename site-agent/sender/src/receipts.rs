@@ -4,6 +4,7 @@
 //! release never answers it, and gets no other.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context;
 use wire::{LedgerId, Seq, proto};
@@ -13,6 +14,8 @@ use super::source::RecorderKind;
 
 /// In one question.
 pub const RECEIPT_LEDGERS_MAX: usize = 64;
+/// Once the site is up to date it waits so long before it asks again, so that several streams share the packets of one question.
+const GATHERING: Duration = Duration::from_secs(2);
 
 pub(crate) async fn fetch(shared: Arc<SenderContext>) -> anyhow::Result<()> {
     let (source, requests) = (&shared.source, &shared.receipts);
@@ -24,8 +27,9 @@ pub(crate) async fn fetch(shared: Arc<SenderContext>) -> anyhow::Result<()> {
     awaiting.into_iter().for_each(|ledger| requests.ask_for(ledger));
     loop {
         let with_first = |ledger| source.archive.wanted_receipts(&ledger).map(|first| (ledger, first));
-        let asked: Vec<(LedgerId, Seq)> =
-            requests.next_ledgers(RECEIPT_LEDGERS_MAX).await.into_iter().filter_map(with_first).collect();
+        let due = requests.next_ledgers(RECEIPT_LEDGERS_MAX).await;
+        let is_full = due.len() == RECEIPT_LEDGERS_MAX;
+        let asked: Vec<(LedgerId, Seq)> = due.into_iter().filter_map(with_first).collect();
         if asked.is_empty() {
             continue;
         }
@@ -44,10 +48,15 @@ pub(crate) async fn fetch(shared: Arc<SenderContext>) -> anyhow::Result<()> {
         if let Err(error) = taken.await.context("store receipts")? {
             tracing::warn!(%error, "can't store the hub's receipts; asking again with the next entries");
         }
+        let mut is_behind = is_full;
         for (ledger, first) in asked {
             if source.archive.wanted_receipts(&ledger).is_some_and(|now| now > first) {
                 requests.ask_for(ledger);
+                is_behind = true;
             }
+        }
+        if !is_behind {
+            tokio::time::sleep(GATHERING).await;
         }
     }
 }

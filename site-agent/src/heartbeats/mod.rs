@@ -63,7 +63,7 @@ pub use builder::{ColocatedRecorders, HeartbeatBuilder};
 pub(crate) use dialling::DialContext;
 pub use drill::{LENGTH_MAX as DRILL_MAX, SimulatedFailures};
 pub(crate) use pairings::PairMailbox;
-pub(crate) use paths::{HeartbeatPath, HeartbeatTransport, SwitchReason};
+pub(crate) use paths::{HeartbeatPath, HeartbeatTransport, KEEP_ALIVE, SwitchReason};
 pub(crate) use stream::send_heartbeats;
 pub(crate) use voter::Voter;
 
@@ -95,7 +95,7 @@ pub struct HeartbeatSender {
     configured: Mutex<Arc<ReloadableSettings>>,
     /// In order of preference.
     paths: Vec<UplinkPath>,
-    interval: Duration,
+    pub(crate) interval: Duration,
     pub(crate) parts: AgentParts,
     /// The latest holds received from the hub.
     announced_holds: watch::Sender<Option<proto::Holds>>,
@@ -468,6 +468,11 @@ impl HeartbeatSender {
             (node.clone(), HeartbeatRoute { over: over.map(str::to_owned), path: path.map(str::to_owned) })
         });
         shown.collect()
+    }
+
+    /// The number of hub nodes that get heartbeats, which is 1 until the hub has named them.
+    pub(crate) fn voter_count(&self) -> usize {
+        self.roster.borrow().voters.len().max(1)
     }
 
     /// Whether the node was revoked.

@@ -17,7 +17,7 @@ const PATIENCE_MIN: Duration = Duration::from_secs(1);
 const PATIENCE_MORE: Duration = Duration::from_millis(500);
 /// How often a backup connection carries a heartbeat: the same interval as QUIC's keep-alive. It keeps NAT mappings alive and shows
 /// that the connection works.
-const KEEP_ALIVE: Duration = Duration::from_secs(4);
+pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(4);
 /// A connection without acknowledgements for this long is closed, as QUIC does.
 const IDLE_MAX: Duration = Duration::from_secs(12);
 /// A session switches to another network path if its own had no acknowledgements for this long: enough for QUIC to recover from a few

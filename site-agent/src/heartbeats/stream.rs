@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use bytes::Bytes;
+use sender::compression::MessageHistory;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::{sleep_until, timeout};
 use wire::{frame, proto};
@@ -38,6 +39,8 @@ where
     let open_path = voter.open(heartbeat_path);
     let (mut last, mut said_bye) = (0, false);
     let (mut last_list, mut last_revision) = (0, None);
+    // It exists once the node has said that it takes compressed heartbeats.
+    let mut history = None;
     let mut unanswered = VecDeque::new();
     let (mut problems, mut problems_at_node) = (ProblemDelivery::default(), None);
     let (mut offer, pairs) =
@@ -57,7 +60,7 @@ where
         if let Some(beat) = saying.beat.filter(|beat| beat.number > last && open_path.should_send_beat()) {
             unanswered.truncate(UNANSWERED_MAX - 1);
             unanswered.push_front((beat.number, wire::clock::boot_us()));
-            write(send, &beat.frame).await?;
+            write(send, &compressed(history.as_mut(), beat.frame)?).await?;
             open_path.note_sent();
             last = beat.number;
         }
@@ -92,6 +95,9 @@ where
                 }
                 if let proto::hub_message::Kind::BeatAck(ack) = &kind {
                     problems_at_node = ack.problems;
+                    if ack.takes_compressed {
+                        history.get_or_insert_with(MessageHistory::default);
+                    }
                 }
                 match (kind, &pairs) {
                     (proto::hub_message::Kind::Pairings(pairings), Some(pairs)) => {
@@ -105,6 +111,13 @@ where
             () = until_next_check(&open_path) => {}
         }
     }
+}
+
+/// Returns the frame to send in place of `plain`.
+fn compressed(history: Option<&mut MessageHistory>, plain: Bytes) -> Result<Bytes, frame::FrameError> {
+    let message: Option<proto::SiteMessage> =
+        history.and_then(|history| history.compress_encoded(&plain[frame::HEAD_BYTES..]));
+    message.map_or(Ok(plain), |message| frame::encode(&message))
 }
 
 /// Whether the node at the other end has the offer to the site's partner.

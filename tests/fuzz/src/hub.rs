@@ -153,7 +153,9 @@ pub(crate) fn module_reports(input: &[u8]) -> bool {
 pub(crate) fn heartbeats(input: &[u8]) -> bool {
     let mut decoder = None;
     let mut known = false;
+    let mut history = sender::compression::MessageHistory::default();
     for message in read_all::<SiteMessage>(input, usize::MAX) {
+        let Ok(message) = history.decompress(message) else { break };
         match (message.kind, &decoder) {
             (Some(site_message::Kind::Hello(hello)), _) => {
                 decoder = HeartbeatDecoder::new(&certificate(), &hello).ok()

@@ -41,7 +41,16 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
         "module_reports" => vectors("modules.report"),
         "heartbeats" => {
             let hello = vectors("frame.site.hello").remove(0).1;
-            with_front(&hello, vectors("frame.site.beat"))
+            let mut beats = vectors("frame.site.beat");
+            let mut history = sender::compression::MessageHistory::default();
+            let compressed = beats.iter().flat_map(|(_, frame)| {
+                let message: wire::proto::SiteMessage =
+                    history.compress_encoded(&frame[wire::frame::HEAD_BYTES..]).unwrap();
+                wire::frame::encode(&message).unwrap()
+            });
+            let compressed = Vec::from_iter(compressed);
+            beats.push(("compressed".to_owned(), compressed));
+            with_front(&hello, beats)
         }
         "gateway_messages" => crate::gateway::message_seeds(),
         "rtp_packets" => crate::rtsp_server::packet_seeds(),

@@ -2,8 +2,10 @@
 
 use anyhow::{Context, ensure};
 use holdfast_tests::account::stop_and_verify;
+use holdfast_tests::cluster::{Cluster, Layout, play_in};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, number, play, site};
-use testbed::rig::wait_until;
+use testbed::rig::{CameraPlan, wait_until};
+use wire::ReplicationMode;
 use wire::clock::wall;
 
 const SMALL: &str = "budget_gb = 0.0001\n";
@@ -46,8 +48,43 @@ fn a_used_up_budget_outlasts_a_crash_and_holds_back_all_footage_but_what_is_aske
         agent.change(|text| text.replace(SMALL, "budget_gb = 1\n"))?;
         scene.rig.reload_agent(0)?;
         await_used_up(scene, false)?;
+        wait_until("the hub says that 1 GB is less than the line needs without pictures", PATIENCE, || {
+            Ok(scene.rig.hubs[0].get("/status")?["problems"].to_string().contains("won't last a month"))
+        })?;
         scene.await_acked(0, (from, wall()))?;
         stop_and_verify(scene).map(drop)
+    });
+}
+
+#[test]
+#[ignore = "long: counts a line's bytes for a minute; ops/test.sh --long"]
+fn a_site_that_sends_no_pictures_needs_about_its_floor() {
+    const MONTH_S: f64 = 30.0 * 24.0 * 3600.0;
+    // As many streams as 12 cameras have.
+    let cameras = Vec::from_iter((1..=24).map(|number| CameraPlan {
+        replicate: ReplicationMode::OnDemand,
+        ..CameraPlan::new(format!("till-{number}"), "codec=h264,size=64x48,fps=2,gop=2,kbit=16")
+    }));
+    let cluster = Cluster::with_cameras(Layout { hubs: 3, sites: 1, ..Layout::default() }, &cameras).unwrap();
+    let metered_with_default_lengths = |text: &str| {
+        let lines =
+            text.lines().filter(|line| !line.starts_with("segment_s") && !line.starts_with("fragment_ms"));
+        Vec::from_iter(lines).join("\n") + "\n[[uplink.path]]\nname = \"wan\"\nbudget_gb = 30\n"
+    };
+    cluster.sites[0].change(metered_with_default_lengths).unwrap();
+    play_in(cluster.without_standbys().unwrap(), |cluster| {
+        let site = &cluster.sites[0];
+        let budget = |key: &str| number(&site.get("/status")?["uplink"]["lines"][0]["budget"][key]);
+        cluster.await_recorded(site, 0, wall(), 20.0)?;
+        let before = budget("used_bytes")?;
+        let from = wall();
+        cluster.await_recorded(site, 0, from, 59.0)?;
+        let gb = (budget("used_bytes")? - before) as f64 / wall().since(from).as_secs_f64() * MONTH_S / 1e9;
+        let floor_gb = budget("floor_bytes")? as f64 / 1e9;
+        eprintln!("{gb:.1} GB a month; the floor is {floor_gb:.1}");
+        ensure!((0.8..1.2).contains(&(gb / floor_gb)), "the floor is off");
+        ensure!(!site.get("/status")?["problems"].to_string().contains("budget"), "30 GB are enough");
+        Ok(())
     });
 }
 

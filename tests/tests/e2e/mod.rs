@@ -61,6 +61,7 @@ mod jobs;
 mod join;
 mod keepers;
 mod keyframe;
+mod limits;
 mod line_budgets;
 mod long;
 mod lost_footage;

@@ -39,6 +39,7 @@ impl SiteSession {
                 | Kind::Standing(_)
                 | Kind::ScrubRequest(_)
                 | Kind::Pairings(_)
+                | Kind::Compressed(_)
                 | Kind::Receipts(_),
             ) => {} // handled elsewhere
             None => {} // sent by a later version, which must also work without an answer

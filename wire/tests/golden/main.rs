@@ -6,6 +6,7 @@
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
+mod compressed;
 mod devices;
 mod gateway;
 mod going_back;
@@ -50,6 +51,7 @@ const ABOUT: &str = "\
 # devices.*                   another device at a camera's address, from `wire/tests/golden/devices.rs`
 # going_back.*                positions of the log, a site's disk and a doubted time, from `wire/tests/golden/going_back.rs`
 # privacy.*                   limited roles and locked footage, from `wire/tests/golden/privacy.rs`
+# compressed.*                compressed messages, and what announces them, from `wire/tests/golden/compressed.rs`
 ";
 
 fn file() -> PathBuf {
@@ -108,6 +110,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         .chain(devices::vectors())
         .chain(going_back::vectors())
         .chain(privacy::vectors())
+        .chain(compressed::vectors())
         .collect()
 }
 

@@ -409,6 +409,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         doubted_us: 0,
         opens_locked: false,
         discards_filler: false,
+        takes_compressed: false,
         wants_restored: false,
         stores_every_s: 0,
         knows_cards: false,

@@ -40,6 +40,7 @@ pub(super) fn welcome(
         knows_cards: downlink.keepers.as_ref().is_none_or(Keepers::all_know_cards),
         opens_locked: true,
         discards_filler: true,
+        takes_compressed: true,
         knows_pruning: hub_knows_pruning(downlink),
     }
 }

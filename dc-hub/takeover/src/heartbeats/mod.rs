@@ -33,6 +33,7 @@ use cluster::sites::SiteRegistry;
 use cluster::time::NodeClock;
 use decide::PathId;
 use decide::heartbeat::{Heartbeat, ShutdownNotice};
+use sender::compression::MessageHistory;
 use service::metrics::Encoder;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::runtime::Handle;
@@ -272,6 +273,7 @@ impl HeartbeatService {
     {
         let mut changes = self.site_authority.changes(speaker.site());
         changes.mark_changed(); // it may have changed since `last_sent`
+        let mut history = MessageHistory::default();
         let mut next_list = wire::clock::now();
         let mut pairs = PairingStream::begin(&*self.site_authority, speaker);
         let (mut is_withheld, mut told) = (true, last_sent.position);
@@ -302,6 +304,7 @@ impl HeartbeatService {
                 }
             };
             let Some(message) = message else { return Ok(()) };
+            let message = history.decompress(message)?;
             if let Some(site_message::Kind::Configuration(configuration)) = message.kind {
                 self.store_configuration(speaker.certificate().clone(), configuration, session);
                 continue;
@@ -319,7 +322,15 @@ impl HeartbeatService {
                 let position = self.position(speaker.site()).filter(|now| told.replace(*now) != Some(*now));
                 let wire::clock::TimeForSites { hub_us, doubted_us } = wire::clock::for_sites();
                 let problems = self.sites.confirm_problems(speaker.site(), speaker.origin());
-                let ack = proto::BeatAck { number, hub_us, doubted_us, has_gateway, position, problems };
+                let ack = proto::BeatAck {
+                    number,
+                    hub_us,
+                    doubted_us,
+                    has_gateway,
+                    position,
+                    problems,
+                    takes_compressed: history.is_empty(),
+                };
                 write_message(send, hub_message::Kind::BeatAck(ack)).await?;
             }
         }

@@ -1,6 +1,7 @@
 //! Watches the site's lines: which one carries the session, and how much of its budget each has used.
 
 mod account;
+mod floor;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -14,6 +15,7 @@ use wire::{UnixMicros, clock};
 
 use super::Uplink;
 use account::{Account, Months};
+use floor::IdleTraffic;
 
 /// In the archive's folder.
 const FILE: &str = "line-budgets";
@@ -85,6 +87,13 @@ impl<'a> LineWatch<'a> {
         let Uplink { config, heartbeats, replication, status, .. } = self.uplink;
         let (config, link, now) = (config.now(), status.snapshot(), clock::now());
         let elapsed = now - std::mem::replace(&mut self.looked, now);
+        let idle = IdleTraffic {
+            streams: config.cameras.iter().map(|camera| camera.streams.len()).sum(),
+            nodes: heartbeats.voter_count(),
+            heartbeat_interval: heartbeats.interval,
+            segment: config.archive.segment,
+            fragment: config.archive.fragment,
+        };
         let mut lines = Vec::new();
         for (place, path) in heartbeats.paths() {
             let (bytes, has_session) = (path.egress.meter.take(), link.connected && link.path == path.name);
@@ -97,7 +106,12 @@ impl<'a> LineWatch<'a> {
                 let account = self.accounts.lines.entry(path.name.clone()).or_default();
                 let months = Months { day: budget.day, zone: &config.site.time_zone };
                 account.add(bytes, elapsed, clock::trusted(), months);
-                LineBudget { bytes: budget.bytes, used_bytes: account.used_bytes, day: budget.day }
+                LineBudget {
+                    bytes: budget.bytes,
+                    used_bytes: account.used_bytes,
+                    day: budget.day,
+                    floor_bytes: idle.floor_bytes(place.0 == 0),
+                }
             });
             if budget.is_some_and(|budget| budget.is_used_up()) && !replication.is_used_up(place) {
                 tracing::warn!(

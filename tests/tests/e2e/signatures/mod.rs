@@ -40,7 +40,7 @@ impl Period {
     }
 
     /// Waits until a daemon has two seconds of footage after `since` in one piece.
-    fn first_at(daemon: &Daemon, since: UnixMicros) -> anyhow::Result<Self> {
+    pub(super) fn first_at(daemon: &Daemon, since: UnixMicros) -> anyhow::Result<Self> {
         eventually(&format!("{} has footage", daemon.name), PATIENCE, || {
             let (from, to) = (since.0, wall().0.max(since.0 + 1));
             let coverage =

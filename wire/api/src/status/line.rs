@@ -28,6 +28,9 @@ pub struct LineBudget {
     pub used_bytes: u64,
     /// The day of the month on which the count begins anew.
     pub day: u8,
+    /// An estimate of what the line carries in a month without any pictures.
+    #[serde(default)]
+    pub floor_bytes: u64,
 }
 
 impl LineBudget {
@@ -68,7 +71,17 @@ impl UplinkLine {
                 format!("the line has {} a month, from day {} on", human::bytes(budget.bytes), budget.day);
             Problem::new(kind, &subject, format!("site {site} has {state}"), &why)
         });
-        stands_in.into_iter().chain(budget)
+        let too_small = self.budget.filter(|budget| budget.bytes < budget.floor_bytes).map(|budget| {
+            let what = format!("the budget of line {name} of site {site} won't last a month");
+            let why = format!(
+                "it is {}, and the line needs about {} without any pictures",
+                human::bytes(budget.bytes),
+                human::bytes(budget.floor_bytes)
+            );
+            let advice = "Get a larger contract, raise the line's budget_gb in the site's configuration, and reload it.";
+            Problem { advice: advice.to_owned(), ..Problem::new(ProblemKind::LineBudgetLow, &subject, what, &why) }
+        });
+        stands_in.into_iter().chain(budget.or(too_small))
     }
 }
 
@@ -78,7 +91,7 @@ mod tests {
     use super::*;
 
     fn problems(stands_in_since_us: Option<UnixMicros>, used_bytes: u64) -> Vec<Problem> {
-        let budget = Some(LineBudget { bytes: 1000, used_bytes, day: 1 });
+        let budget = Some(LineBudget { bytes: 1000, used_bytes, day: 1, floor_bytes: 1000 });
         let lines = vec![UplinkLine { name: "lte".to_owned(), stands_in_since_us, budget }];
         let uplink = Uplink { lines, ..Uplink::default() };
         let status = AgentStatus { site: "shop-1".to_owned(), uplink, ..AgentStatus::default() };

@@ -13,6 +13,7 @@ use archive::{ArchiveError, ArchiveEvent};
 use fleet::scrubs::{PendingScrubCalls, ScrubCall};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use sender::compression::MessageHistory;
 use takeover::heartbeats;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -67,6 +68,8 @@ pub(super) async fn run(
         ledger_limit: LedgerLimit::new(peer.downlink.limits.ledgers_per_site_max),
         partner: PartnerWants::default(),
         last_pruned: None,
+        received: MessageHistory::default(),
+        sent: MessageHistory::default(),
         stalls: Stalls::new(STALLED_AFTER),
     };
     let mut looks = tokio::time::interval(stalled::LOOK_EVERY);
@@ -146,6 +149,8 @@ struct ControlStreamTask {
     /// Of the last `Pruned`. If its end is pruned here too, nothing else tells the head before the entries that follow.
     last_pruned: Option<entries::ChainPosition>,
     stalls: Stalls,
+    received: MessageHistory,
+    sent: MessageHistory,
 }
 
 /// The result of assembling a segment.
@@ -160,7 +165,8 @@ impl ControlStreamTask {
     /// Handles a message. Returns `true` if it was the last one.
     async fn message(&mut self, message: proto::SiteMessage) -> anyhow::Result<bool> {
         use proto::site_message::Kind;
-        match message.kind {
+        match self.received.decompress(message)?.kind {
+            Some(Kind::Compressed(_)) => bail!("received a message that is compressed twice"),
             Some(Kind::Hello(_)) => bail!("received a second hello message"),
             Some(Kind::Offer(offer)) => self.offer(&offer).await?,
             Some(Kind::Opened(opened)) => self.opened(&opened).await?,

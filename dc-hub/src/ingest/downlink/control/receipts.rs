@@ -3,8 +3,7 @@
 use anyhow::{Context, ensure};
 use archive::{LedgerSender, VaultArchive};
 use sender::RECEIPT_LEDGERS_MAX;
-use takeover::heartbeats;
-use wire::{LedgerId, Seq, proto};
+use wire::{LedgerId, Seq, frame, proto};
 
 use super::ControlStreamTask;
 
@@ -16,7 +15,12 @@ impl ControlStreamTask {
         let peer = self.peer.clone();
         let read = move || answer(peer.downlink.vault.archive(), &peer.sender, &wanted.ledgers);
         let receipts = tokio::task::spawn_blocking(read).await.context("read receipts")??;
-        heartbeats::write_message(&mut self.send, proto::hub_message::Kind::Receipts(receipts)).await
+        let mut message = proto::HubMessage { kind: Some(proto::hub_message::Kind::Receipts(receipts)) };
+        // A site that sends compressed messages also reads them.
+        if !self.received.is_empty() {
+            message = self.sent.compress(message);
+        }
+        frame::write(&mut self.send, &message).await.context("write control stream")
     }
 }
 

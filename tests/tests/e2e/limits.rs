@@ -1,0 +1,87 @@
+//! The limits that a site reaches by running long enough. Each is named in the hub's status, and none locks the site out.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use holdfast_tests::account::stop_and_verify;
+use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play, site};
+use testbed::rig::{CameraPlan, Settings, eventually, wait_until};
+use wire::clock::wall;
+
+use super::signatures::Period;
+
+/// A camera that makes a megabyte a second.
+fn large_camera() -> CameraPlan {
+    CameraPlan::new("till-1", "codec=h264,size=640x360,fps=10,gop=10,kbit=8000")
+}
+
+fn start_with_limit(scene: &Scene, line: &str) -> anyhow::Result<()> {
+    scene.rig.hubs[0].change(|text| text.replace("\n[limits]\n", &format!("\n[limits]\n{line}\n")))?;
+    scene.start()
+}
+
+/// Waits until the hub has a problem of the site that contains these words, or has none.
+fn await_problem(scene: &Scene, words: &str, wanted: bool) -> anyhow::Result<()> {
+    eventually(&format!("a problem says `{words}`: {wanted}"), 2 * PATIENCE, || {
+        let problems = scene.rig.hubs[0].get("/status")?["problems"].take();
+        let mut all = problems.as_array().into_iter().flatten();
+        ensure!(
+            all.any(|one| one["site"] == "shop-1" && one.to_string().contains(words)) == wanted,
+            "{problems:#}"
+        );
+        Ok(())
+    })
+}
+
+#[test]
+fn footage_goes_on_arriving_at_the_limit_on_unfinished_segments() {
+    // No segment ends within this test.
+    play(&[site("shop-1", vec![large_camera()])], &Settings { segment_s: 600, ..QUICK }, |scene| {
+        start_with_limit(scene, "tail_mb_per_site_max = 8")?;
+        let began = wall();
+        let connects = scene.uplink(0)?["connects"].take();
+        await_problem(scene, "unfinished segments", true)?;
+        let hub = &scene.rig.hubs[0];
+        Period::first_at(hub, began)?.export(hub, scene.file("salvaged.mp4"))?;
+        scene.await_recorded(Side::Hub, 0, wall(), 2.0)?;
+        ensure!(scene.uplink(0)?["connects"] == connects, "the hub has dropped the site");
+        Ok(())
+    });
+}
+
+#[test]
+#[ignore = "long: fills a quota with a large camera; ops/test.sh --long"]
+fn a_site_catches_up_once_its_quota_is_raised() {
+    const SMALL: &str = "vault_gb_per_site_max = 0.01";
+    play(&[site("shop-1", vec![large_camera()])], &QUICK, |scene| {
+        start_with_limit(scene, SMALL)?;
+        let began = wall();
+        await_problem(scene, "over_quota", true)?;
+        scene.rig.hubs[0].change(|text| text.replace(SMALL, "vault_gb_per_site_max = 1"))?;
+        scene.rig.hubs[0].signal("HUP")?;
+        await_problem(scene, "over_quota", false)?;
+        scene.await_acked(0, (began, wall()))?;
+        stop_and_verify(scene).map(drop)
+    });
+}
+
+#[test]
+#[ignore = "long: a run has to last for five minutes; ops/test.sh --long"]
+fn a_site_that_has_used_up_its_ledgers_is_taken_again_once_it_stops_restarting() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        start_with_limit(scene, "ledgers_per_site_max = 16")?;
+        for _ in 0..16 {
+            scene.await_recorded(Side::Hub, 0, wall(), 0.5)?;
+            scene.rig.stop_agent(0)?;
+            scene.rig.start_agent(0)?;
+        }
+        let refused = wall();
+        await_problem(scene, "recordings of one site", true)?;
+        let connects = scene.uplink(0)?["connects"].as_u64().max(Some(1));
+        wait_until("the site offers its run again", Duration::from_secs(300) + PATIENCE, || {
+            Ok(scene.uplink(0)?["connects"].as_u64() > connects)
+        })?;
+        scene.await_acked(0, (refused, wall()))?;
+        stop_and_verify(scene).map(drop)
+    });
+}
