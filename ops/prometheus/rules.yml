@@ -140,7 +140,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has found damaged files"
       - alert: HoldfastFootageWillBeLost
-        expr: holdfast_forecast_lost_bytes > 0
+        expr: holdfast_forecast_lost_bytes > 0 unless holdfast_thin_line_accepted == 1
         for: 15m
         labels: { severity: critical }
         annotations:

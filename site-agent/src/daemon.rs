@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use access::{Caller, Right};
 use api::footage::{CameraCounts, SiteFigures, SiteState};
-use api::status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status};
+use api::status::{AgentHolds, AgentStatus, ArchiveStatus, LineLoad, SiteLine, SiteOutlook, Status};
 use archive::holds::SiteHolds;
 use archive::live::LiveSegments;
 use archive::retention;
@@ -252,6 +252,16 @@ impl AgentApiSources {
         self.identity.iter().flat_map(certificates::daemon_certificates).collect()
     }
 
+    fn line(&self) -> Option<SiteLine> {
+        let link = Some(self.uplink.snapshot()).filter(|link| link.connected)?;
+        let load = LineLoad::from_report(&self.uplink.line().unwrap_or_default(), link.is_on_second_line());
+        Some(self.heartbeats.as_ref()?.judge_line(load))
+    }
+
+    fn is_loss_accepted(&self) -> bool {
+        self.line().is_some_and(|line| line.is_loss_accepted())
+    }
+
     fn status(&self, forecast: &ForecastCache) -> AgentStatus {
         let (config, now) = (self.config.now(), wire::clock::wall());
         let storage = self.uplink.forecast().and_then(|outlook| outlook.storage);
@@ -270,6 +280,7 @@ impl AgentApiSources {
             holds: self.held.status(),
             hub: config.hub.as_ref().map(|hub| hub.address.to_string()),
             uplink: self.uplink.snapshot(),
+            line: self.line(),
             certificates: certificates::statuses(&self.certificates(), now),
             replicate: replication::delayed_policies(&self.replication.rules().policies),
             voters: self.heartbeats.as_ref().map(|heartbeats| heartbeats.status()),
@@ -293,6 +304,12 @@ impl AgentApiSources {
 
     fn encode_metrics(&self, metrics: &mut Encoder) {
         self.uplink.encode_metrics(metrics);
+        metrics
+            .gauge(
+                "holdfast_thin_line_accepted",
+                "1 while it is accepted that the line doesn't carry all footage.",
+            )
+            .value(u32::from(self.is_loss_accepted()));
         let kept = self.retention.snapshot();
         self.retention.encode_metrics(metrics);
         metrics
@@ -408,7 +425,7 @@ impl CameraInfoSource for AgentApiSources {
         let link = self.uplink.snapshot();
         let outlook = self.uplink.forecast().map(|outlook| SiteOutlook {
             storage_days: outlook.storage.and_then(|storage| storage.days_left),
-            first_loss_us: outlook.first_loss,
+            first_loss_us: outlook.first_loss.filter(|_| !self.is_loss_accepted()),
             backlog_bytes: self.heartbeats.is_some().then_some(outlook.backlog_bytes),
             only_at_site_bytes: Some(outlook.only_here_bytes),
             also_at_hub_bytes: Some(outlook.also_at_hub_bytes),

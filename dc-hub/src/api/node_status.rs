@@ -127,6 +127,13 @@ impl NodeStatus {
                 .map(|(name, _)| (name.to_string(), view.site(name, links.get(name))))
                 .collect(),
             kept_longer: self.disks.retention.kept_longer(&state, &links),
+            lines: links
+                .iter()
+                .filter_map(|(site, link)| {
+                    let load = link.line.filter(|_| link.connected);
+                    Some((site.to_string(), self.quorum.line_with(&state, site, load)?))
+                })
+                .collect(),
             replicate: links.keys().map(policies).collect(),
             sites: links.into_iter().map(|(name, link)| (name.into(), link)).collect(),
             standby_cameras: protections

@@ -74,7 +74,7 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
         "standby.rate_mbit_max": policy.rate_bps_max,
         "standby.sites_at_once": policy.sites_at_once,
         "standby.domain": policy.domain,
-        "standby.uplink_mbit": policy.uplink_bps,
+        "standby.uplink_mbit": policy.is_uplink_stated.then_some(policy.uplink_bps),
         "failback": policy.failback,
         "failback.active_min_s": failback_active_min,
         "compatibility.release": release,

@@ -67,13 +67,15 @@ impl CameraInfoSource for HubView {
     }
 
     fn figures(&self, site: &SiteId) -> SiteFigures {
-        let link = self.link(site).unwrap_or_default();
+        let mut link = self.link(site).unwrap_or_default();
         let delay_s = SiteFigures::delay_s(link.connected, link.since_us, link.live_lag_ms_p50.into());
         let standby = self.quorum.standby_summary(site);
         // Nothing piles up at a site whose recorder is down.
         let is_replaced = !link.connected && standby.as_ref().is_some_and(|standby| standby.recording);
         let (snapshot, state) = (self.quorum.cameras().latest(), self.quorum.log().state());
         let cameras = snapshot.sites.get(site).into_iter().flat_map(BTreeMap::values);
+        let line = || self.quorum.line_with(&state, site, link.line);
+        link.outlook.first_loss_us.take_if(|_| line().is_some_and(|line| line.is_loss_accepted()));
         SiteFigures {
             recorder_down: state.site(site).is_some_and(|known| is_recorder_down(known, cameras)),
             delay_s: delay_s.filter(|_| !is_replaced && link.interruption != Some(Interruption::NotKnown)),

@@ -164,11 +164,16 @@ impl Nodes {
     /// Needs this node's reports among the others.
     pub(super) fn standbys(&self, state: &ControlState) -> StandbysOfAllNodes {
         let (mut protection, mut gateways) = (BTreeMap::new(), BTreeMap::new());
+        let mut lines = BTreeMap::new();
         for (site, record) in state.sites() {
             let hosts = [record.authority.standby_host(), record.placement.as_ref()]
                 .map(|host| host.map(HostId::as_str));
             let mut reports =
                 Vec::from_iter(self.up().filter_map(|(_, node)| Some((&node.name, node.sites.get(site)?))));
+            let links = reports.iter().filter_map(|(_, report)| report.link.as_ref());
+            if let Some(line) = links.filter(|link| link.connected).find_map(|link| link.line) {
+                lines.insert(site.clone(), line);
+            }
             // The present standby knows best, then the next one.
             reports.sort_by_key(|(name, _)| {
                 hosts.iter().position(|host| *host == Some(name.as_str())).unwrap_or(hosts.len())
@@ -187,7 +192,7 @@ impl Nodes {
                 gateways.insert(site.clone(), of_site);
             }
         }
-        StandbysOfAllNodes { protection: Arc::new(protection), gateways }
+        StandbysOfAllNodes { protection: Arc::new(protection), gateways, lines }
     }
 }
 

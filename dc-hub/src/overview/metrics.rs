@@ -76,22 +76,22 @@ fn encode_nodes(hub: &HubStatus, metrics: &mut Encoder) {
 }
 
 fn encode_sites(hub: &HubStatus, metrics: &mut Encoder) {
-    let each = |is: fn(&SiteLink) -> bool| {
-        let known = hub.sites.iter().filter(|(_, link)| link.interruption != Some(Interruption::NotKnown));
-        known.map(move |(site, link)| ([("site", site.as_str())], u32::from(is(link))))
-    };
+    let known = || hub.sites.iter().filter(|(_, link)| link.interruption != Some(Interruption::NotKnown));
     metrics
         .gauge(
             "holdfast_site_footage_arrives",
             "1 while the site uploads to some node. Absent if this node can't tell.",
         )
-        .values(each(|link| link.connected));
+        .values(known().map(|(site, link)| ([("site", site.as_str())], u32::from(link.connected))));
     metrics
         .gauge(
             "holdfast_site_backlog_grows",
-            "1 while the hub falls ever further behind the site's live streams.",
+            "1 while the hub falls ever further behind the site's live streams, unless its line is accepted as too thin.",
         )
-        .values(each(|link| link.backlog_grows_since_us.is_some()));
+        .values(known().map(|(site, link)| {
+let is_thin = hub.lines.get(site).is_some_and(|line| line.needs_attention && line.explains_loss());
+([("site", site.as_str())], u32::from(is_thin || link.backlog_grows_since_us.is_some()))
+}));
     let copies = hub.sites.iter().filter_map(|(site, link)| Some((site.as_str(), link.single_copy?)));
     metrics
         .gauge(

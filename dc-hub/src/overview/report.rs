@@ -169,6 +169,9 @@ impl SiteReport {
                 [link.needs_restore_approval, link.twins.is_some(), link.outlook.first_loss_us.is_some()];
             (link.connected, link.interruption.is_some(), &link.detail, &link.names).hash(hasher);
             (link.backlog_grows_since_us, is_clock_off, flags, &link.software, &link.path).hash(hasher);
+            link.line
+                .map(|line| (line.cameras, line.cameras_live, line.cameras_in_full, line.is_second_line))
+                .hash(hasher);
             link.reported_problems.iter().for_each(|one| (&one.id, &one.kind, one.severity).hash(hasher));
             for stream in &link.cameras {
                 let found =

@@ -38,6 +38,8 @@ pub(crate) const FOOTAGE: &[&str] = &[
 /// Besides [`FOOTAGE`].
 pub(crate) const SETTINGS: &[&str] =
     &["time_zone", "hub_keep_days_max", "hub_keep_gb_max", "rate_mbit_max", "tier", "priority", "encrypt"];
+/// Settings that are no columns of a sheet, since existing sheets may have such a column for another purpose.
+pub(crate) const ONLY_IN_TOML: &[&str] = &["uplink_mbit"];
 pub(crate) const CAMERA: &[&str] =
     &["name", "url", "sub_url", "onvif", "rate_mbit", "audio", "priority", "single_session", "transport"];
 pub(crate) const STREAM: &[&str] = &["name", "url", "transport", "quirks", "replicate", "rate_mbit"];
@@ -143,6 +145,7 @@ pub(crate) fn set_setting(settings: &mut FleetSettings, key: &str, value: Value<
         "hub_keep_days_max" => settings.hub_keep_days_max = Some(value.limit(DAYS_RANGE)?),
         "hub_keep_gb_max" => settings.hub_keep_gb_max = Some(value.limit(GB_RANGE)?),
         "rate_mbit_max" => settings.site.rate_mbit_max = Some(value.decimal(RATE_MBIT_RANGE)?),
+        "uplink_mbit" => settings.uplink_mbit = Some(value.decimal(RATE_MBIT_RANGE)?),
         "tier" => settings.site.tier = Some(value.word(TIERS)?),
         "encrypt" => settings.site.encrypt = Some(value.flag()?),
         "priority" => settings.priority = Some(value.priority()?),

@@ -30,6 +30,7 @@ pub mod hold;
 mod hub_names;
 mod invite;
 mod issuer;
+mod lines;
 mod local_daemon;
 pub mod login;
 pub mod node;

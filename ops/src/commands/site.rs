@@ -1,4 +1,4 @@
-//! `holdfast site add`, `replace`, `cancel`, `allow` and `remove`.
+//! `holdfast site add`, `replace`, `cancel`, `allow`, `accept-line` and `remove`.
 
 use api::control::SiteRequest;
 use api::joining::{CameraNetworks, SiteTokenRequest};
@@ -44,6 +44,16 @@ pub enum Action {
         none: bool,
         #[command(flatten)]
         common: CommonArgs,
+    },
+    /// Accept that a site's line is too thin for its cameras; it is then no problem until it gets worse
+    AcceptLine {
+        /// Site ID
+        site: String,
+        /// Take the acceptance back
+        #[arg(long)]
+        undo: bool,
+        #[command(flatten)]
+        common: RequestArgs,
     },
     /// Take a site out of service. Its footage and holds are kept; a machine with a new certificate puts it back into service
     Remove(Remove),
@@ -105,6 +115,9 @@ pub fn run(command: &Action) -> anyhow::Result<bool> {
                 if answer.networks.is_empty() { "none".to_owned() } else { answer.networks.join(", ") };
             Ok((answer, format!("Camera networks of {site}, besides those in hub.toml: {ranges}\n")))
         }),
+        Action::AcceptLine { site, undo, common } => {
+            common.ask(site, SiteRequest::AcceptLine { undo: *undo })
+        }
         Action::List(list) => super::site_list::run(list),
         Action::Remove(Remove { site, reason, running, common }) => {
             common.ask(site, SiteRequest::Remove { reason: reason.clone(), running: *running })

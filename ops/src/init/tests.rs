@@ -402,7 +402,7 @@ fn templates_show_the_defaults() {
         "password_file",
         "sites_at_once",
     ];
-    let of_machine = ["streams_max", "rate_mbit_max", "network_threads"];
+    let of_machine = ["streams_max", "rate_mbit_max", "uplink_mbit", "network_threads"];
     let full = uncommented(&fs::read_to_string(file).unwrap(), &[&skip[..], &of_machine].concat());
     // Only a file without this key behaves as released ones do.
     assert!(full.contains("\nshorten_after_s = 259200\n"));

@@ -214,6 +214,7 @@ impl HeartbeatBuilder {
             limited_by_plan: outlook.limited_by_plan,
             time_zone: outlook.time_zone.unwrap_or_default(),
             http_listen: self.listener.address.to_string(),
+            on_second_line: self.uplink.snapshot().is_on_second_line(),
             https: self.listener.https,
             line: self.uplink.line(),
             retention: self.retention.as_ref().map(|applied| applied()),

@@ -45,7 +45,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use api::status::HeartbeatRoute;
+use api::status::{HeartbeatRoute, LineLoad, SiteLine};
 use bytes::Bytes;
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -473,6 +473,14 @@ impl HeartbeatSender {
     /// The number of hub nodes that get heartbeats, which is 1 until the hub has named them.
     pub(crate) fn voter_count(&self) -> usize {
         self.roster.borrow().voters.len().max(1)
+    }
+
+    /// Judges the site's line by what the hub has said about it.
+    pub(crate) fn judge_line(&self, load: LineLoad) -> SiteLine {
+        let roster = self.roster.borrow();
+        let is_shared = roster.away || roster.drill.is_some();
+        let accepted = roster.accepted_line.map(Into::into);
+        SiteLine { load: Some(load), is_shared, accepted, ..SiteLine::default() }.judged()
     }
 
     /// Whether the node was revoked.

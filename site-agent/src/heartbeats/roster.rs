@@ -46,6 +46,8 @@ pub(super) struct Roster {
     pub(super) revoked_issuers: RevokedIssuers,
     /// Instructions for recording cameras of other sites.
     pub(super) hosting: Vec<proto::Hosting>,
+    /// How thin an operator has accepted the site's line to be.
+    pub(super) accepted_line: Option<proto::LineShortfall>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,6 +95,7 @@ impl Roster {
             away: announced.away,
             recorded: announced.recorded.into_iter().collect(),
             drill: announced.drill,
+            accepted_line: announced.accepted_line,
             revoked,
             revoked_issuers,
             hosting: announced.hosting.into_iter().take(HOSTING_MAX).collect(),

@@ -63,6 +63,7 @@ mod keepers;
 mod keyframe;
 mod limits;
 mod line_budgets;
+mod line_reports;
 mod long;
 mod lost_footage;
 mod many_dead;

@@ -9,6 +9,7 @@ mod change;
 mod compat;
 mod hours;
 pub mod keep;
+pub mod line;
 mod mirror;
 pub mod settings;
 pub mod settings_check;

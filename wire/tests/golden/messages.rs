@@ -376,6 +376,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         holds: None,
         revoked: vec!["hub-9".to_owned()],
         hosting: Vec::new(),
+        accepted_line: None,
         access: Vec::new(),
         revoked_issuers: Vec::new(),
         position: None,

@@ -26,6 +26,8 @@ pub struct StandbyPolicy {
     pub domain: String,
     /// Assumed bandwidth of a site's uplink, in bits per second.
     pub uplink_bps: u64,
+    /// The operator has set that rate, so it also caps what sites measure.
+    pub is_uplink_stated: bool,
     /// How sites get their authority back.
     pub failback: FailbackPolicy,
 }

@@ -79,6 +79,7 @@ impl StandbySection {
                     .ok()
             }),
             domain: self.domain.map_or_else(|| node.to_owned(), |domain| domain.0),
+            is_uplink_stated: self.uplink_mbit.is_some(),
             uplink_bps: mbit(check, "standby.uplink_mbit", self.uplink_mbit, defaults::STANDBY_UPLINK_MBIT),
             failback: failback.check(check),
         };

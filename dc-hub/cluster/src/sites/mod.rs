@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::control::ColocatedRecording;
-use api::status::{ReportedProblem, RestoreProgress, SiteOutlook, StreamFindings};
+use api::status::{LineLoad, ReportedProblem, RestoreProgress, SiteOutlook, StreamFindings};
 use archive::LedgerSender;
 use decide::{BootInstant, HostId};
 use parking_lot::Mutex;
@@ -76,6 +76,7 @@ pub struct SiteState {
     /// Set if two agents run as this site at the same time: its disk was cloned or its certificate copied.
     pub twins: Option<[DuplicateAgent; 2]>,
     pub outlook: SiteOutlook,
+    line: Option<LineLoad>,
     /// When something last arrived from it, or its session began or ended.
     pub last_contact: BootInstant,
     backlog: BacklogTrend,
@@ -184,6 +185,18 @@ impl SiteRegistry {
     /// When the certificate expires that each site showed last.
     pub fn certificate_expiries(&self) -> Vec<(SiteId, UnixMicros)> {
         self.0.lock().sites.iter().map(|(site, state)| (site.clone(), state.certificate_expires_us)).collect()
+    }
+
+    /// What a site reports about its line, while it is connected.
+    pub fn line(&self, site: &SiteId) -> Option<LineLoad> {
+        self.0.lock().sites.get(site).filter(|state| state.connected)?.line
+    }
+
+    /// The lines of all connected sites. One that reports nothing counts as not measured.
+    pub fn lines(&self) -> BTreeMap<SiteId, LineLoad> {
+        let inner = self.0.lock();
+        let connected = inner.sites.iter().filter(|(_, state)| state.connected);
+        connected.map(|(site, state)| (site.clone(), state.line.unwrap_or_default())).collect()
     }
 
     /// The sites that are connected.
@@ -299,6 +312,8 @@ impl SiteRegistry {
             state.outlook = outlook;
         }
         if let Some(reported) = heartbeat.outlook.as_ref().filter(|_| state.connected) {
+            state.line =
+                reported.line.as_ref().map(|line| LineLoad::from_report(line, reported.on_second_line));
             state.note_backlog(now, reported, streams.len());
         }
         state.note_clock(site, heartbeat.clock_offset_us.map(ClockOffset));
@@ -449,7 +464,8 @@ impl SiteState {
         let counted_here =
             self.missing_segments.map(|count| if count > 2 * streams as u64 { count } else { 0 });
         let size = counted_here.or(reported.live_backlog_bytes).or_else(of_earlier);
-        self.backlog.observe(now, size.filter(|_| !reported.limited_by_plan));
+        let is_expected = reported.limited_by_plan || self.line.is_some_and(|line| line.is_thin());
+        self.backlog.observe(now, size.filter(|_| !is_expected));
     }
 
     /// Updates the clock offset, and logs when the clock becomes wrong or right again.

@@ -74,6 +74,7 @@ impl From<SiteState> for SiteLink {
             needs_restore_approval: site.needs_restore_approval,
             clock_offset_us: site.clock_offset_us,
             outlook: site.outlook,
+            line: site.line.filter(|_| site.connected),
             reported_problems: site.problems.at(crate::boot()),
             backlog_grows_since_us: site.backlog.grows_since().filter(|_| site.connected),
             ..Self::default()

@@ -124,6 +124,11 @@ pub enum ControlCommand {
         site: SiteId,
         command: Box<MirrorCommand>,
     },
+    /// An operator accepts that the site's line is this thin, or (`None`) no longer does.
+    AcceptLine {
+        site: SiteId,
+        shortfall: Option<catalog::line::LineShortfall>,
+    },
     /// Which drills the site allows.
     AllowDrills {
         site: SiteId,
@@ -386,6 +391,7 @@ impl ControlCommand {
             | Self::SetSiteConfig { site, .. }
             | Self::SetColocatedHosts { site, .. }
             | Self::Cameras { site, .. }
+            | Self::AcceptLine { site, .. }
             | Self::AllowDrills { site, .. }
             | Self::SetVault { site, .. }
             | Self::MoveVault { site, .. }

@@ -44,6 +44,7 @@ impl ControlCommand {
             Self::Cameras { command, .. } => of_camera_command(command),
             Self::MoveVault { .. } | Self::SetElsewhere { .. } => LogFormat::ONE_HUB,
             Self::Encryption(_) => LogFormat::ENCRYPTION,
+            Self::AcceptLine { .. } => LogFormat::LINES,
             Self::Losses(_) => LogFormat::LOSSES,
             Self::MoveVaults { .. } => LogFormat::OBJECT_STORE,
             _ => LogFormat::FIRST,
@@ -71,7 +72,9 @@ fn of_camera_changes(changes: &CameraChanges) -> LogFormat {
 }
 
 fn of_settings(settings: &Settings) -> LogFormat {
-    if settings.site.encrypt.is_some() {
+    if settings.uplink_mbit.is_some() {
+        LogFormat::LINES
+    } else if settings.site.encrypt.is_some() {
         LogFormat::ENCRYPTION
     } else if !catalog::SiteHours::of(&settings.site).is_unstated() {
         LogFormat::HOURS

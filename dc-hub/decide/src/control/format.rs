@@ -77,7 +77,9 @@ impl LogFormat {
     pub const HOURS: Self = Self(10);
     /// Sites encrypt their footage.
     pub const ENCRYPTION: Self = Self(10);
-    pub const NEWEST: Self = Self::SITE_WAITS;
+    /// The fleet states the rate of a site's line, and operators accept lines that are too thin.
+    pub const LINES: Self = Self(11);
+    pub const NEWEST: Self = Self::LINES;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST

@@ -204,7 +204,7 @@ async fn get_site_settings(
     }))
 }
 
-/// Replace a site's own settings. Its retention at the hub and its priority need an administrator of the whole hub
+/// Replace a site's own settings. Its retention at the hub, its priority and its line's rate need an administrator of the whole hub
 #[utoipa::path(
     put,
     path = "/sites/{site}/settings",
@@ -228,11 +228,14 @@ async fn change_site_settings(
         let planned = described::plan_site(state, &site, &settings, author).map_err(invalid)?;
         let mut keys = planned.plan.changes.iter().filter_map(|change| change.key.as_deref());
         // Repeating what the site has already only changes where it is noted.
-        let shared = |of: &FleetSettings| (of.hub_keep_days_max, of.hub_keep_gb_max, of.priority);
+        let shared =
+            |of: &FleetSettings| (of.hub_keep_days_max, of.hub_keep_gb_max, of.priority, of.uplink_mbit);
         let is_repeated = shared(&settings) == shared(&shown(&existing(state, &site)?.own()));
         let is_shared = |key: &&str| {
             !(is_repeated && key.starts_with("own."))
-                && (key.trim_start_matches("own.").starts_with("hub_") || key.ends_with("priority"))
+                && (key.trim_start_matches("own.").starts_with("hub_")
+                    || key.ends_with("priority")
+                    || key.ends_with("uplink_mbit"))
         };
         if let Some(key) = keys.find(is_shared).filter(|_| !may_change_hub) {
             let detail = format!("this changes `{key}`, which needs an administrator of the whole hub");

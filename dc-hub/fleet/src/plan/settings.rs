@@ -8,6 +8,7 @@ use api::fleet::FleetSettings;
 use api::retention::RetentionLimit;
 use catalog::CameraSettings;
 use catalog::settings::{FootageSettings, PartnerSettings, StreamSettings, UploadLimit, UploadWindow};
+use catalog::settings_check::RATE_MBIT_RANGE;
 use custody::retention::rules;
 use decide::control::fleet::{Labels, Settings};
 use decide::control::retention::RetentionRule;
@@ -42,9 +43,13 @@ pub(super) fn checked(asked: &FleetSettings, place: &str, errors: &mut Errors) -
         Ok(bytes) => hub.bytes = bytes,
         Err(why) => errors.add(place, format_args!("hub_keep_gb_max: {why}")),
     }
+    if asked.uplink_mbit.is_some_and(|mbit| !RATE_MBIT_RANGE.contains(&f64::from(mbit))) {
+        let (least, most) = RATE_MBIT_RANGE.into_inner();
+        errors.add(place, format_args!("uplink_mbit must be from {least} to {most}"));
+    }
     let mut site = asked.site.clone();
     site.cameras.retain(|_, camera| *camera != FootageSettings::default());
-    Settings { site, hub, priority: asked.priority, partner: None }
+    Settings { site, hub, priority: asked.priority, uplink_mbit: asked.uplink_mbit, partner: None }
 }
 
 pub(super) fn shown(settings: &Settings) -> FleetSettings {
@@ -53,6 +58,7 @@ pub(super) fn shown(settings: &Settings) -> FleetSettings {
         hub_keep_days_max: rules::shown_days(settings.hub),
         hub_keep_gb_max: rules::shown_gb(settings.hub),
         priority: settings.priority,
+        uplink_mbit: settings.uplink_mbit,
     }
 }
 
@@ -107,6 +113,7 @@ pub(super) fn keys(settings: &Settings) -> Keys {
         ("hub_keep_days_max", rules::shown_days(settings.hub).map(limit)),
         ("hub_keep_gb_max", rules::shown_gb(settings.hub).map(limit)),
         ("priority", settings.priority.map(|priority| priority.to_string())),
+        ("uplink_mbit", settings.uplink_mbit.map(|rate| rate.to_string())),
     ]);
     keys.extend(footage_keys(&site.footage));
     keys.extend(settings.partner.iter().flat_map(partner_keys));

@@ -6,6 +6,8 @@
 //! | `task` | the one loop that drives the core, on a thread of its own |
 //! | `proposals` | the queue of proposals to the control log |
 //! | `registration` | registers this node and its sites in the control log (pure) |
+//! | `line_rate` | the rate of a site's line that a takeover counts on (pure) |
+//! | `site_lines` | what each site's line carries, for display, and its acceptance |
 //! | `history` | present verdicts and recent decisions, for `holdfast why` |
 //! | `evidence` | the evidence behind a site's state, in sentences (pure) |
 //! | `site_authority` | what the hub tells each site: voters, vault, holds, drills |
@@ -28,12 +30,14 @@ mod footage;
 mod history;
 pub mod http;
 mod keeper_requests;
+mod line_rate;
 mod node_requests;
 mod pairs;
 pub mod plan;
 mod proposals;
 mod registration;
 mod site_authority;
+mod site_lines;
 mod site_record;
 mod site_requests;
 mod standby_cameras;
@@ -49,7 +53,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use api::control::ColocatedRecording;
 use api::footage::StandbySummary;
-use api::status::GatewayStatus;
+use api::status::{GatewayStatus, LineLoad};
 use cluster::NodeContext;
 use cluster::cameras::{RecordingSnapshot, RecordingSnapshots, RecordingView};
 use cluster::peers::{HubPeers, PeerMessage};
@@ -111,6 +115,8 @@ pub type StandbyProtection = Arc<BTreeMap<CameraId, CameraProtection>>;
 pub struct StandbysOfAllNodes {
     pub protection: StandbyProtection,
     pub gateways: BTreeMap<SiteId, Vec<GatewayStatus>>,
+    /// What connected sites have told their keepers about their lines.
+    pub lines: BTreeMap<SiteId, LineLoad>,
 }
 
 impl Quorum {

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use api::status::LineLoad;
 use cluster::config::StandbyPolicy;
 use decide::control::fleet::DEFAULT_PRIORITY;
 use decide::control::{
@@ -13,6 +14,7 @@ use decide::{BootInstant, HostId, NodeId, SiteId};
 use wire::clock::TrustedTime;
 use wire::holds::Digest;
 
+use super::line_rate::{RateBounds, RateFollower, keeps_standby};
 use crate::standby::SiteStandbySpec;
 
 /// A proposal that has no effect yet is repeated after this time.
@@ -50,6 +52,9 @@ pub(super) struct Registration {
     step: BootInstant,
     /// The last proposal for each site.
     proposed: BTreeMap<SiteId, (ControlCommand, BootInstant)>,
+    followers: BTreeMap<SiteId, RateFollower>,
+    /// The rates of lines that should replace those in the log.
+    new_rates: BTreeMap<SiteId, BitsPerSecond>,
 }
 
 impl Registration {
@@ -62,6 +67,8 @@ impl Registration {
             next: BootInstant(0),
             step: BootInstant(0),
             proposed: BTreeMap::new(),
+            followers: BTreeMap::new(),
+            new_rates: BTreeMap::new(),
         }
     }
 
@@ -75,6 +82,29 @@ impl Registration {
         }
         self.unfinished.insert(facts.site.clone());
         self.sites.insert(facts.site.clone(), facts);
+    }
+
+    /// Takes in what the connected sites report about their lines. All other sites keep their rates.
+    pub(super) fn handle_lines(
+        &mut self,
+        now: BootInstant,
+        lines: &BTreeMap<SiteId, LineLoad>,
+        state: &ControlState,
+    ) {
+        self.followers.retain(|site, _| lines.contains_key(site));
+        self.new_rates.clear();
+        for (name, load) in lines {
+            let Some(site) = state.site(name) else { continue };
+            let bounds = RateBounds::of(state, name, &self.own.policy);
+            let follower = self.followers.entry(name.clone()).or_default();
+            match follower.update(now, site, bounds, *load) {
+                Some(rate) if keeps_standby(state, name, site, rate) => {
+                    self.new_rates.insert(name.clone(), rate);
+                }
+                Some(_) => follower.postpone_rise(),
+                None => {}
+            }
+        }
     }
 
     /// A site confirmed its holds.
@@ -248,12 +278,15 @@ impl Registration {
         prefer: Vec<HostId>,
     ) -> SiteSpec {
         let policy = &self.own.policy;
+        let bounds = RateBounds::of(state, &facts.site, policy);
+        let stored = state.site(&facts.site).map(|site| &site.spec.uplink);
+        let uplink_bps = self.new_rates.get(&facts.site).or(stored).map_or(bounds.assumed, |rate| rate.0);
         SiteSpec {
             home,
             priority: state.fleet().priority(&facts.site).unwrap_or(DEFAULT_PRIORITY),
             tier: facts.tier,
             failback: policy.failback,
-            uplink: BitsPerSecond(policy.uplink_bps),
+            uplink: BitsPerSecond(uplink_bps.min(bounds.ceiling)),
             streams_max: policy.streams_per_site_max,
             prefer,
         }

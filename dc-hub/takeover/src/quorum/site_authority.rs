@@ -175,6 +175,7 @@ impl SiteAuthoritySource for SiteAuthorityView {
             hosting: hosting.unwrap_or_default(),
             access: access_to(state, site),
             position: None,
+            accepted_line: known.and_then(|known| known.accepted_line).map(Into::into),
         }
     }
 

@@ -90,6 +90,7 @@ impl Quorum {
             SiteRequest::MoveVault { to } => {
                 self.vault_move(site, known, &to.0).await.map_err(Rejection::Impossible)?
             }
+            SiteRequest::AcceptLine { undo: false } => self.line_acceptance(&state, site)?,
             _ => command(site, known, present, &body)?,
         };
         tracing::info!(
@@ -229,6 +230,14 @@ fn command(
         }
         SiteRequest::MoveVault { .. } => {
             unreachable!("it needs the hub's nodes, and is possible for a removed site")
+        }
+        SiteRequest::AcceptLine { undo: false } => unreachable!("it needs the site's report"),
+        SiteRequest::AcceptLine { undo: true } => {
+            if known.accepted_line.is_none() {
+                return no(format!("the line of {site} hasn't been accepted"));
+            }
+            let says = format!("the line of {site} is a problem again whenever it is too thin");
+            (ControlCommand::AcceptLine { site, shortfall: None }, says)
         }
         SiteRequest::Failback => {
             if !known.is_taken_over() {

@@ -59,6 +59,7 @@ impl Quorum {
             quorum: self.describe_voters(),
             no_standby: self.reasons_against_standbys(&state, site, known),
             names: called,
+            line: self.line(&state, site),
         })
     }
 

@@ -220,6 +220,7 @@ impl Dice {
             hub_keep_days_max: self.maybe(|dice| dice.pick(&limits)),
             hub_keep_gb_max: self.maybe(|dice| dice.pick(&limits)),
             priority: self.maybe(|dice| dice.0.random()),
+            uplink_mbit: self.maybe(Self::decimal),
         }
     }
 

@@ -103,6 +103,7 @@ impl Out {
         self.put("hub_keep_gb_max", settings.hub_keep_gb_max.map(limit));
         self.text("tier", site.tier.and_then(|tier| word(TIERS, &tier)));
         self.put("priority", settings.priority);
+        self.put("uplink_mbit", settings.uplink_mbit);
         self.put("encrypt", site.encrypt);
         self.put("rate_mbit_max", site.rate_mbit_max);
         self.put("windows", site.windows.as_ref().map(|windows| list(windows.iter().map(upload_window))));

@@ -1,6 +1,7 @@
 //! `holdfast camera`: finds, adds, changes and removes the cameras of a site.
 
 mod arguments;
+mod line;
 mod render;
 mod watch;
 
@@ -25,12 +26,16 @@ pub fn run(command: &Action) -> anyhow::Result<bool> {
     Session { client: site.common.open()?, site }.run(command).map(|()| true)
 }
 
-/// The result of adding cameras that a search has found.
+/// The result of adding cameras.
 #[derive(Serialize)]
 struct Added<'a> {
     #[serde(flatten)]
     revision: Verbatim<CameraRevision>,
-    devices: &'a [FoundDevice],
+    /// What the search has found, if there was one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    devices: Option<&'a [FoundDevice]>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    line_warning: Option<String>,
 }
 
 struct Session<'a> {
@@ -89,17 +94,18 @@ impl Session<'_> {
     fn add(&self, add: &Add) -> anyhow::Result<()> {
         note_doubts(&add.settings);
         let password = password_of(add.settings.user.as_deref())?;
-        let submit = |proposals: Vec<CameraDefinition>| {
+        let submit = |proposals: Vec<CameraDefinition>| -> anyhow::Result<Added<'static>> {
             let cameras =
                 proposals.into_iter().map(|proposal| define(proposal, add, password.clone())).collect();
             let body = NewCameras { cameras, dry_run: add.mode.dry_run, force: add.mode.force };
-            self.post("cameras", &body)
+            let site = self.site.site.to_string();
+            let before = line::of_site(&self.client, &site);
+            let revision: Verbatim<CameraRevision> = self.post("cameras", &body)?;
+            let line_warning = before.and_then(|before| line::warning(&site, &before, &revision));
+            Ok(Added { revision, devices: None, line_warning })
         };
         if let Some(url) = add.settings.url.clone() {
-            return self.show(
-                submit(vec![CameraDefinition { url, ..CameraDefinition::default() }])?,
-                render::revision,
-            );
+            return self.show_added(&submit(vec![CameraDefinition { url, ..CameraDefinition::default() }])?);
         }
         let (username, address) = (add.settings.user.clone(), add.address.clone());
         let found = self.search(&CameraSearch { username, password: password.clone(), address })?;
@@ -123,9 +129,13 @@ impl Session<'_> {
             );
             proposals.truncate(1);
         }
-        let revision = submit(proposals)?;
-        let text = render::revision(&revision);
-        self.site.common.show(true, &Added { revision, devices: &found.devices }, &text).map(drop)
+        self.show_added(&Added { devices: Some(&found.devices), ..submit(proposals)? })
+    }
+
+    fn show_added(&self, added: &Added<'_>) -> anyhow::Result<()> {
+        let warning = added.line_warning.as_ref().map(|warning| format!("{warning}\n"));
+        let text = render::revision(&added.revision) + &warning.unwrap_or_default();
+        self.site.common.show(true, added, &text).map(drop)
     }
 
     fn set(&self, set: &Set) -> anyhow::Result<()> {

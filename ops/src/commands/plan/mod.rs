@@ -4,10 +4,12 @@ mod cost;
 mod limits;
 mod store;
 
+use std::collections::BTreeMap;
+
 use anyhow::bail;
 use api::control::{CapacityPlan, LossCase};
 use api::retention::RetentionList;
-use api::status::Status;
+use api::status::{SiteLine, Status};
 use serde::Serialize;
 use serde_json::json;
 
@@ -42,6 +44,8 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         store: Option<StorePlan>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         limits: Vec<limits::PlannedLimit>,
+        #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+        lines: BTreeMap<String, SiteLine>,
     }
     if let Some(store) = args.store.without_hub() {
         return print_answer(args.json, true, &json!({ "store": store }), &store.describe(colours()));
@@ -53,17 +57,24 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         Ok(Status::Hub(status)) => limits::of_hub(status, args.lose as usize),
         _ => Vec::new(),
     };
+    let lines = match &status {
+        Ok(Status::Hub(status)) => status.lines.clone(),
+        _ => BTreeMap::new(),
+    };
     let store = match status.and_then(|status| store_plan(&hub, status, &args.store)) {
         // The standbys can be planned with fewer rights, and at a hub of any release.
         Err(_) if !args.store.is_given() => None,
         store => store?,
     };
     if args.json {
-        print_json(&Line { plan: &plan, store, limits })?;
+        print_json(&Line { plan: &plan, store, limits, lines })?;
     } else {
         let store = store.map(|store| format!("\n{}", store.describe(colours())));
         let limits = (!limits.is_empty()).then(|| format!("\n{}", limits::describe(&limits, colours())));
-        print(&(describe(&plan, colours()) + &limits.unwrap_or_default() + &store.unwrap_or_default()))?;
+        let lines = super::lines::describe(&lines, colours());
+        print(
+            &(describe(&plan, colours()) + &lines + &limits.unwrap_or_default() + &store.unwrap_or_default()),
+        )?;
     }
     Ok(plan.ok)
 }

@@ -6,7 +6,7 @@ use api::status::{
 };
 
 use super::super::table::{Table, Tone, cell, number};
-use super::super::{human, node_list, protection, store, versions};
+use super::super::{human, lines, node_list, protection, store, versions};
 use super::View;
 
 pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
@@ -67,6 +67,7 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
         text +=
             &super::cameras(hub.recording.iter(), &hub.names, &hub.pairs, &view.clock).render(view.colours);
     }
+    text += &lines::describe(&hub.lines, view.colours);
     if !hub.gateways.is_empty() {
         text += "\n";
         text += &gateways(hub, view).render(view.colours);

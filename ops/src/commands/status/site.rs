@@ -73,6 +73,9 @@ fn link(site: &AgentStatus, hub: &str, view: &View<'_>, head: &mut Table) {
         let text = format!("{} are on a hub node and wait for the hub's store", human::bytes(unstored.bytes));
         head.row([cell("unstored"), cell(text).tone(Tone::of(link.store_overdue_since_us.is_none()))]);
     }
+    if let Some(line) = &site.line {
+        head.row([cell("line"), cell(&line.description)]);
+    }
     if let Some(line) = &link.line {
         head.row([cell("link"), cell(line_text(line))]);
     }

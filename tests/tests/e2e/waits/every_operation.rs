@@ -292,6 +292,7 @@ fn cameras(sweep: &mut Sweep, stage: &Stage) {
 fn machines(sweep: &mut Sweep, stage: &Stage) {
     let (nothing, hub) = (&Value::Null, &stage.rig.hubs[0]);
     let url = format!("https://{}", hub.http());
+    sweep.refuses("changeSite", &json!({ "action": "accept-line" }), "isn't known to be too thin");
     sweep.does("changeSite", &json!({ "action": "maintenance", "for_s": 3600 }));
     sweep.does("setHubNames", &json!({ "names": ["hub.invalid"] }));
     sweep.does("createGatewayToken", &json!({ "site": "shop-1", "name": "gateway", "url": url }));

@@ -94,6 +94,9 @@ impl<N: Lines> Player<N> {
                 node.post(&format!("{}/events", stage.camera_path(site)), &event)?;
                 self.sites[site].events.insert(text, now());
             }
+            Operation::AcceptLine { site } => {
+                drop(node.holdfast(&format!("site accept-line {}", name(site)))?)
+            }
             Operation::Drill { site } => {
                 node.post(
                     "/drills",

@@ -142,6 +142,10 @@ pub(super) enum Operation {
     Event {
         site: usize,
     },
+    /// Accepts the site's line, which the hub refuses unless it is too thin.
+    AcceptLine {
+        site: usize,
+    },
     Drill {
         site: usize,
     },

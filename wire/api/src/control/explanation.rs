@@ -42,6 +42,9 @@ pub struct SiteExplanation {
     /// Why each host that could be the site's next standby is not. Empty if it has one, or needs none.
     #[serde(default)]
     pub no_standby: BTreeMap<String, String>,
+    /// What its line carries. Null for a site that is out of service.
+    #[serde(default)]
+    pub line: Option<crate::status::SiteLine>,
 }
 
 /// A state that only a later release knows must not hide the rest of the explanation.

@@ -62,6 +62,12 @@ pub enum SiteRequest {
         for_s: u64,
     },
     EndRestore,
+    /// Accepts that the site's line is too thin, so that this is no problem until it gets worse.
+    AcceptLine {
+        /// Takes the acceptance back.
+        #[serde(default)]
+        undo: bool,
+    },
     /// Revokes the certificates of the site's machine, for example because it was stolen.
     Revoke {
         /// Revoke the site permanently: its name can't be used again, and it has no standby.
@@ -78,13 +84,14 @@ pub enum SiteRequest {
 }
 
 impl SiteRequest {
-    /// Whether it decides which machines belong to the site or keep its footage, and what they may have.
+    /// Whether it decides which machines belong to the site or keep its footage, what they may have, or what the hub does without.
     pub fn is_for_administrators(&self) -> bool {
         matches!(
             self,
             Self::MoveVault { .. }
                 | Self::AllowRestore { .. }
                 | Self::EndRestore
+                | Self::AcceptLine { .. }
                 | Self::Revoke { .. }
                 | Self::Remove { .. }
         )

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use catalog::settings::{PartnerSettings, SiteSettings};
+use catalog::settings::{Decimal, PartnerSettings, SiteSettings};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -81,4 +81,7 @@ pub struct FleetSettings {
     /// Sites with higher values get standby capacity first.
     #[schema(maximum = 255)]
     pub priority: Option<u8>,
+    /// The upload rate of the site's line, from 0.1 to 100000. A takeover counts on no more, whatever the site measures.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uplink_mbit: Option<Decimal>,
 }

@@ -32,6 +32,9 @@ pub struct AgentStatus {
     /// The configured address.
     pub hub: Option<String>,
     pub uplink: Uplink,
+    /// What its line carries. Null while it isn't connected.
+    #[serde(default)]
+    pub line: Option<super::SiteLine>,
     pub certificates: Vec<CertificateStatus>,
     /// Policies of the streams that are not replicated live.
     pub replicate: BTreeMap<String, String>,
@@ -148,6 +151,13 @@ pub struct Uplink {
     /// Streams that are to be sent around events, and are sent live because no detector works.
     #[serde(default)]
     pub sent_without_detector: Vec<String>,
+}
+
+impl Uplink {
+    /// Whether the connection uses another line than the preferred one.
+    pub fn is_on_second_line(&self) -> bool {
+        self.lines.iter().skip(1).any(|line| line.name == self.path)
+    }
 }
 
 /// Time from a frame's arrival at the site to the hub's acknowledgement.

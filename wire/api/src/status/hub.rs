@@ -71,6 +71,9 @@ pub struct HubStatus {
     /// How many sites have joined, and what each needs next.
     #[serde(default)]
     pub rollout: Rollout,
+    /// What each site's line carries.
+    #[serde(default)]
+    pub lines: BTreeMap<String, super::SiteLine>,
     /// Policies of the streams that are not replicated live.
     pub replicate: BTreeMap<String, BTreeMap<String, String>>,
     /// Cameras whose standby is up, by `SITE/CAMERA`.
@@ -225,7 +228,7 @@ pub struct SiteLink {
     /// Only while it is not connected; `detail` says more.
     #[serde(default)]
     pub interruption: Option<Interruption>,
-    /// Set while the hub falls ever further behind its live streams.
+    /// Set while the hub falls ever further behind its live streams, unless that is because its line is too thin.
     #[serde(default)]
     #[schema(value_type = Option<i64>)]
     pub backlog_grows_since_us: Option<UnixMicros>,
@@ -273,6 +276,9 @@ pub struct SiteLink {
     /// Set if two agents run as this site.
     pub twins: Option<Vec<DuplicateAgent>>,
     pub outlook: SiteOutlook,
+    /// What it reports about its line, while it is connected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<super::LineLoad>,
     /// What it says is wrong with it. Empty once its heartbeats have stopped for 30 s.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reported_problems: Vec<super::ReportedProblem>,

@@ -57,6 +57,16 @@ pub fn hours(hours: f64) -> String {
     }
 }
 
+/// A bit rate, such as `0.45 Mbit/s`, `9.6 Mbit/s` or `35 Mbit/s`.
+pub fn rate(bps: u64) -> String {
+    let steps_per_mbit = match bps {
+        ..1_000_000 => 100.0,
+        1_000_000..10_000_000 => 10.0,
+        _ => 1.0,
+    };
+    format!("{} Mbit/s", (bps as f64 / 1e6 * steps_per_mbit).round() / steps_per_mbit)
+}
+
 /// A cause from the API, such as `camera_down`, as words.
 pub fn describe_cause(name: &str) -> String {
     let words = match name {

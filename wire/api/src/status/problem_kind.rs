@@ -106,6 +106,7 @@ pub enum ProblemKind {
     PlainFootage,
     FootageLocked,
     KeysWithheld,
+    LineTooThin,
     #[serde(other)]
     Other,
 }
@@ -555,6 +556,11 @@ impl ProblemKind {
                 Warning,
                 "No further site of this update installs it.",
                 "Check that the site records. Then update it again, or dismiss this with `holdfast update --cancel ID`.",
+            ),
+            Self::LineTooThin => (
+                Warning,
+                "Footage that doesn't fit exists only at the site, until the site deletes it. A takeover records only what fits.",
+                "Get a faster line, lower the cameras' bit rates, or accept it with `holdfast site accept-line SITE` at the hub.",
             ),
             Self::SecondLine => (
                 Warning,

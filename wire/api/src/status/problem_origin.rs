@@ -30,6 +30,7 @@ impl ProblemKind {
             | Self::DetectorFails
             | Self::SentWithoutDetector
             | Self::WillBeLost
+            | Self::LineTooThin
             | Self::ClockOff
             // The hub calls it `SiteAway`.
             | Self::HubAway

@@ -88,6 +88,7 @@ impl HubStatus {
             names,
             sites,
             recording,
+            lines,
             replicate,
             standby_cameras,
             standby_detectors,
@@ -110,6 +111,7 @@ impl HubStatus {
         names.retain(|site, _| keep(site));
         sites.retain(|site, _| keep(site));
         recording.retain(|site, _| keep(site));
+        lines.retain(|site, _| keep(site));
         replicate.retain(|site, _| keep(site));
         standby_cameras.retain(|camera, _| camera.split('/').next().is_some_and(keep));
         standby_detectors.retain(|camera, _| camera.split('/').next().is_some_and(keep));

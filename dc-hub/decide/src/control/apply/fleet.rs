@@ -150,9 +150,16 @@ impl ControlState {
             planned.revise_settings(now);
         }
         let priority = plan.resolved.priority;
+        let uplink = plan.resolved.uplink();
         let before = std::mem::replace(&mut planned.plan, plan);
         if let Some(known) = self.sites.get_mut(site).filter(|_| before.resolved.priority != priority) {
             Arc::make_mut(known).spec.priority = priority.unwrap_or(DEFAULT_PRIORITY);
+        }
+        // It applies at once, so that an operator can correct the rate while the recorder is dead.
+        if let Some(rate) = uplink.filter(|_| before.resolved.uplink() != uplink)
+            && let Some(known) = self.sites.get_mut(site)
+        {
+            Arc::make_mut(known).spec.uplink = rate;
         }
         Ok(())
     }

@@ -242,6 +242,7 @@ fn new_site(spec: &SiteSpec, epoch: Epoch) -> SiteRecord {
         losses: Default::default(),
         former_partners: Default::default(),
         displaced: false,
+        accepted_line: None,
         planned_outage: None,
         pinned: false,
         failback: None,

@@ -83,6 +83,10 @@ impl ControlState {
                 Arc::make_mut(&mut self.camera_catalogs).insert(site.clone(), mirror);
                 Ok(Vec::new())
             }
+            ControlCommand::AcceptLine { site, shortfall } => {
+                self.active_site_mut(site)?.accepted_line = *shortfall;
+                Ok(Vec::new())
+            }
             ControlCommand::AllowDrills { site, allowed } => self.allow_drills(site, *allowed),
             ControlCommand::SetVault { site, node } => self.set_vault(site, *node),
             ControlCommand::MoveVault { site, from, to } => self.move_vault(at, site, *from, *to),

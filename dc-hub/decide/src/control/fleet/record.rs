@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::history::{Fingerprint, Revision};
 use super::settings::{Profile, SitePlan};
+use crate::control::spec::BitsPerSecond;
 use crate::ids::SiteId;
 
 /// Begins a password that is sealed with the [`FleetKey`] and not for its site.
@@ -94,6 +95,11 @@ impl FleetRecord {
 
     pub fn priority(&self, site: &SiteId) -> Option<u8> {
         self.site(site)?.plan.resolved.priority
+    }
+
+    /// The rate of the site's line, if the fleet states it.
+    pub fn uplink(&self, site: &SiteId) -> Option<BitsPerSecond> {
+        self.site(site)?.plan.resolved.uplink()
     }
 
     pub fn report(&self, site: &SiteId) -> Option<&SettingsReport> {

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use access::LabelName;
-use catalog::settings::{PartnerSettings, SiteSettings};
+use catalog::settings::{Decimal, PartnerSettings, SiteSettings};
 use serde::{Deserialize, Serialize};
 
 use crate::control::retention::RetentionRule;
+use crate::control::spec::BitsPerSecond;
 
 /// Of a site for which none is stated.
 pub const DEFAULT_PRIORITY: u8 = 100;
@@ -20,6 +21,9 @@ pub struct Settings {
     /// For how long the hub keeps the site's footage.
     pub hub: RetentionRule,
     pub priority: Option<u8>,
+    /// The rate of the site's line. Only the hub uses it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uplink_mbit: Option<Decimal>,
     /// Only a site has one, no profile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partner: Option<PartnerSettings>,
@@ -41,6 +45,10 @@ pub struct SitePlan {
 }
 
 impl Settings {
+    pub fn uplink(&self) -> Option<BitsPerSecond> {
+        self.uplink_mbit.map(|mbit| BitsPerSecond((f64::from(mbit) * 1e6).round() as u64))
+    }
+
     /// `wider`, with the keys that these state. A list is one key, and so is the partner with its settings.
     #[must_use]
     pub fn over(&self, wider: &Self) -> Self {
@@ -66,6 +74,7 @@ impl Settings {
                 bytes: self.hub.bytes.or(wider.hub.bytes),
             },
             priority: self.priority.or(wider.priority),
+            uplink_mbit: self.uplink_mbit.or(wider.uplink_mbit),
             partner: self.partner.as_ref().or(wider.partner.as_ref()).cloned(),
         }
     }

@@ -154,6 +154,9 @@ pub struct SiteRecord {
     /// The hub has moved it off a failed keeper, and may move it again to even out the load. An operator's move ends that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub displaced: bool,
+    /// How thin an operator has accepted its line to be. Only the status depends on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted_line: Option<catalog::line::LineShortfall>,
     #[serde(rename = "plan")]
     pub planned_outage: Option<PlannedOutage>,
     /// An operator moved authority, so only an operator returns it.
@@ -331,6 +334,16 @@ impl SiteRecord {
     pub fn fails_back_by_itself(&self) -> bool {
         let is_automatic = matches!(self.spec.failback, FailbackPolicy::Automatic { .. });
         (is_automatic || self.is_away_for_update()) && !self.pinned
+    }
+
+    /// The host that stands in for it, or else the one that would.
+    pub fn present_or_next_standby(&self) -> Option<&HostId> {
+        self.authority.standby_host().or(self.placement.as_ref())
+    }
+
+    /// Whether a standby records some of its cameras for a reason that passes: a takeover, a drill or a camera that it can't reach.
+    pub fn standby_records_for_now(&self) -> bool {
+        self.is_taken_over() || self.drill.is_some() || !self.assisted.is_empty()
     }
 
     /// Whether a standby has authority.

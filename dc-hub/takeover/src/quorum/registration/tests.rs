@@ -1,3 +1,5 @@
+mod lines;
+
 use wire::UnixMicros;
 
 use super::*;
@@ -20,6 +22,7 @@ fn register() -> Registration {
             rate_bps_max: 100_000_000,
             domain: "here".into(),
             uplink_bps: 20_000_000,
+            is_uplink_stated: true,
             streams_per_site_max: 4,
             failback: FailbackPolicy::Manual,
         },

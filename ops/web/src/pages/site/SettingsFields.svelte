@@ -87,6 +87,7 @@
 <div class="two">
   {@render choice('tier', TIERS)}{#if mayShare}{@render text('priority', t.settings.priorityHint)}{/if}
 </div>
+{#if mayShare}{@render text('uplink_mbit', t.settings.uplinkHint)}{/if}
 
 {@render ownList('windows')}
 {#if form.windows}

@@ -21,6 +21,7 @@
   import Actions from './Actions.svelte';
   import Gateways from './Gateways.svelte';
   import Holds from './Holds.svelte';
+  import Line from './Line.svelte';
   import Retention from './Retention.svelte';
   import Settings from './Settings.svelte';
   import SiteCameras from './SiteCameras.svelte';
@@ -152,6 +153,7 @@
   <div class={{ split: session.isHub }}>
     <div class="parts">
       <SiteCameras {site} why={why.value} />
+      {#if !isCopy && isTechnical}<Line {site} why={why.value} onchange={why.reload} />{/if}
       {#if why.value && isTechnical}<Gateways {site} why={why.value} onchange={why.reload} />{/if}
       {#if session.isHub && isTechnical}{#key site}<SitePairs {site} />{/key}{/if}
       {#if troubles.length}

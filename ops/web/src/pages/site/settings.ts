@@ -27,7 +27,7 @@ export interface SettingsForm extends Record<SingleKey, string> {
 
 export const KEYS = Object.keys(t.settings.names) as Key[];
 
-export function toForm({ site = {}, hub_keep_days_max, hub_keep_gb_max, priority }: Settings): SettingsForm {
+export function toForm({ site = {}, hub_keep_days_max, hub_keep_gb_max, priority, uplink_mbit }: Settings): SettingsForm {
   const text = (value?: string | number | null) => String(value ?? '');
   return {
     time_zone: text(site.time_zone),
@@ -44,6 +44,7 @@ export function toForm({ site = {}, hub_keep_days_max, hub_keep_gb_max, priority
     rate_mbit_max: text(site.rate_mbit_max),
     tier: text(site.tier),
     priority: text(priority),
+    uplink_mbit: text(uplink_mbit),
     windows: site.windows?.map((window) => ({ ...window })),
     limits: site.limits?.map((limit) => ({
       class: limit.class,
@@ -89,6 +90,7 @@ export function fromForm(form: SettingsForm, present: Settings): Settings {
     hub_keep_days_max: atHub('hub_keep_days_max'),
     hub_keep_gb_max: atHub('hub_keep_gb_max'),
     priority,
+    uplink_mbit: number('uplink_mbit') ?? undefined,
     site: {
       ...present.site,
       time_zone: text(form.time_zone),

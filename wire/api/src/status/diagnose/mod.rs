@@ -75,7 +75,11 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
             problems.push(Problem::about(Kind::Unknown, name, what, "it has just connected"));
         }
         problems.extend(machine(name, site));
-        problems.extend(link(name, site, now));
+        let mut of_link = link(name, site, now);
+        if let Some(line) = hub.lines.get(name) {
+            line.diagnose(name, &mut of_link);
+        }
+        problems.extend(of_link);
     }
     if hub.store.as_ref().is_some_and(|store| store.state.is_in_use()) {
         problems.iter_mut().for_each(store::reassess);
@@ -129,6 +133,9 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
         problems.push(Problem::new(Kind::TooOldForPruning, "", what, why));
     }
     problems.extend(expected_loss(&agent.site, agent.forecast.as_deref().unwrap_or_default(), now));
+    if let Some(line) = &agent.line {
+        line.diagnose(&agent.site, &mut problems);
+    }
     problems.extend(agent.workers.iter().filter_map(worker));
     problems.into_iter().map(|problem| problem.at_site(&agent.site)).collect()
 }
