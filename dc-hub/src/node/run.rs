@@ -425,6 +425,7 @@ impl Node {
         head_starts: Arc<standby::HeadStarts>,
         load: &NodeLoad,
     ) -> anyhow::Result<(StandbyHost, StandbyReportReceivers)> {
+        let config = self.config.clone();
         let options = standby::StandbyHostOptions {
             host: HostId::new(&self.config.now().hub.name).context("hub.name")?,
             path: PathId::new(CAMERA_PATH).context("invalid path id")?,
@@ -436,6 +437,9 @@ impl Node {
             modules,
             head_starts,
             load: load.clone(),
+            configured_uplink: Arc::new(move || {
+                decide::control::BitsPerSecond(config.now().policy.uplink_bps)
+            }),
         };
         Ok(StandbyHost::start(options, &self.workers))
     }

@@ -196,9 +196,9 @@ impl SiteReport {
         self.protection
             .iter()
             .for_each(|(camera, known)| (camera, known.description(), &known.modules).hash(hasher));
-        self.protection
-            .values()
-            .for_each(|known| (&known.detectors, &known.flaws, &known.failure).hash(hasher));
+        self.protection.values().for_each(|known| {
+            (&known.detectors, &known.flaws, &known.failure, known.frame_loss.is_some()).hash(hasher)
+        });
         for gateway in &self.gateways {
             let refused = gateway.refusals.last().map(|refusal| refusal.at_us);
             (&gateway.name, gateway.state.description(), gateway.lacks_proofs, refused).hash(hasher);

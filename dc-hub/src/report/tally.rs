@@ -17,6 +17,8 @@ use super::takeovers::{self, StandbyFootage};
 const LISTED_MAX: usize = 20;
 /// Entries for segments and gaps arrive within this time. Until then their time is left out, and afterwards it is not known.
 const TOLD_WITHIN: Duration = Duration::from_secs(120);
+/// A main stream's entries aren't merely under way once a standby has recorded another stream for this long without them.
+const REPLACED_AFTER: Duration = Duration::from_secs(15);
 /// The share of a gap that another stream of the camera must cover to be named.
 const INSTEAD: f64 = 0.9;
 
@@ -40,6 +42,7 @@ struct Tally {
     cameras: usize,
     recorded: Duration,
     unknown: Duration,
+    recorded_instead: Duration,
     causes: BTreeMap<String, Duration>,
     found: Gaps,
     standby: Vec<StandbyFootage>,
@@ -78,21 +81,39 @@ impl Tally {
             |stream: &StreamId| (surveyed.overview)(stream).unwrap_or_else(|error| unread(&error, times));
         let Some((main, others)) = streams.split_first() else { return };
         let overview = read(main);
-        let spans = overview.spans.iter().map(|span| (span, counted(span, times.now)));
-        let spans: Vec<_> = spans.filter(|(_, counted)| *counted != Counted::Not).collect();
-        self.cameras += usize::from(!spans.is_empty());
         // A standby may record a smaller stream than the site, which leaves a hole in the main one.
-        let has_hole = spans.iter().any(|(_, counted)| *counted != Counted::Recorded);
+        let is_overdue =
+            |span: &SummarySpan| span.state == CoverageState::Pending && span.duration() >= REPLACED_AFTER;
+        let has_hole = overview.spans.iter().any(|span| {
+            is_overdue(span) || matches!(counted(span, times.now), Counted::Missing(_) | Counted::Unknown)
+        });
         let others: Vec<_> =
             others.iter().filter(|_| has_hole).map(|stream| (stream, read(stream))).collect();
         let standby = others.iter().flat_map(|(_, other)| &other.standby).chain(&overview.standby);
         let camera = || main.camera().to_owned();
         self.standby.extend(standby.map(|&(from, to)| StandbyFootage { from, to, camera: camera() }));
 
-        let last = overview.spans.iter().rfind(|span| {
-            span.state != CoverageState::Pending || counted(span, times.now) == Counted::Unknown
-        });
+        let is_replaced = |span: &SummarySpan| {
+            let mut standby = others.iter().flat_map(|(_, other)| &other.standby);
+            is_overdue(span)
+                && standby.any(|(from, to)| *from < span.end && span.start + REPLACED_AFTER <= *to)
+        };
+        let count =
+            |span: &SummarySpan| if is_replaced(span) { Counted::Unknown } else { counted(span, times.now) };
+        let spans = overview.spans.iter().map(|span| (span, count(span)));
+        let spans: Vec<_> = spans.filter(|(_, counted)| *counted != Counted::Not).collect();
+        self.cameras += usize::from(!spans.is_empty());
+        let last = overview
+            .spans
+            .iter()
+            .rfind(|span| span.state != CoverageState::Pending || count(span) == Counted::Unknown);
         for (span, counted) in spans {
+            let shared = others.iter().filter(|_| counted != Counted::Recorded);
+            let best = shared
+                .map(|(stream, other)| (recorded_within(other, span), stream))
+                .max_by_key(|(length, _)| *length);
+            self.recorded_instead += best.map_or(Duration::ZERO, |(length, _)| length);
+            let instead = best.filter(|(length, _)| *length >= span.duration().mul_f64(INSTEAD));
             let gap = || Gap {
                 period: Period::new(span.start, span.end),
                 site: surveyed.site.clone(),
@@ -101,15 +122,13 @@ impl Tally {
                 cause: None,
                 detail: span.detail.clone(),
                 ongoing: last.is_some_and(|last| last.start == span.start),
-                recorded_instead: None,
+                recorded_instead: instead.map(|(_, stream)| stream.stream().to_owned()),
             };
             match counted {
                 Counted::Recorded => self.recorded += span.duration(),
                 Counted::Missing(cause) => {
                     *self.causes.entry(cause_name(cause)).or_default() += span.duration();
-                    let instead = others.iter().find(|(_, other)| covers(other, span));
-                    let recorded_instead = instead.map(|(stream, _)| stream.stream().to_owned());
-                    self.found.gaps.push(Gap { cause: Some(cause_name(cause)), recorded_instead, ..gap() });
+                    self.found.gaps.push(Gap { cause: Some(cause_name(cause)), ..gap() });
                 }
                 Counted::Unknown => {
                     self.unknown += span.duration();
@@ -141,6 +160,7 @@ impl Tally {
             recorded_s: self.recorded.as_secs_f64(),
             missing_s: missing.as_secs_f64(),
             unknown_s: self.unknown.as_secs_f64(),
+            recorded_instead_s: self.recorded_instead.as_secs_f64(),
             causes: causes.into_iter().map(total).collect(),
             gaps,
             gaps_more,
@@ -163,12 +183,12 @@ fn unread(error: &dyn std::error::Error, Times { range: (start, end), .. }: Time
     Overview { spans: vec![span], standby: Vec::new(), other_devices: Vec::new(), doubted: Vec::new() }
 }
 
-fn covers(other: &Overview, gap: &SummarySpan) -> bool {
+/// How much of a gap another stream has.
+fn recorded_within(other: &Overview, gap: &SummarySpan) -> Duration {
     let later = &other.spans[other.spans.partition_point(|span| span.end <= gap.start)..];
     let within = later.iter().take_while(|span| span.start < gap.end);
     let recorded = within.filter(|span| matches!(span.state, CoverageState::Recorded | CoverageState::Tail));
-    let shared: Duration = recorded.map(|span| span.end.min(gap.end).since(span.start.max(gap.start))).sum();
-    shared >= gap.duration().mul_f64(INSTEAD)
+    recorded.map(|span| span.end.min(gap.end).since(span.start.max(gap.start))).sum()
 }
 
 /// The first incidents of one kind, and how many more there are.
@@ -301,5 +321,14 @@ mod tests {
             (1..=100).map(|step| (step * 10, ["recorded", "CAMERA_DOWN"][step as usize % 2])).collect();
         let shop = tally(&[("door/main", &parts)]);
         assert_eq!((shop.gaps.len(), shop.gaps_more, shop.missing_s), (LISTED_MAX, 30, 500.0));
+    }
+
+    #[test]
+    fn what_a_standby_loses_of_a_smaller_stream_counts_while_the_site_is_silent() {
+        let shop = tally(&[
+            ("door/main", &[(900, "recorded"), (1000, "pending")]),
+            ("door/sub", &[(900, "recorded"), (930, "standby"), (980, "LOST_PACKETS"), (1000, "standby")]),
+        ]);
+        assert_eq!(shop.describe_share(), "at least 90.00% (95.00% in some stream)");
     }
 }

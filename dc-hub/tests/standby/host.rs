@@ -81,6 +81,7 @@ impl Host {
             accepted: accepted.clone(),
             gateways: Arc::default(),
             load: Default::default(),
+            configured_uplink: Arc::new(Default::default),
             runner: StandbyRunnerSettings::default(),
             modules: takeover::standby::StandbyModules::new(Default::default(), accepted.clone()),
             head_starts: takeover::standby::HeadStarts::open(dir.path()),

@@ -217,7 +217,10 @@ impl<'a> Tunnel<'a> {
             node.set_priority(REPLAY_PRIORITY).map_err(broken)?;
             while let Some(bytes) = read(&mut camera, &mut buffer).await? {
                 self.count(bytes);
-                timeout(STALL_TIMEOUT, node.write_all(bytes)).await.map_err(broken)?.map_err(broken)?;
+                timeout(STALL_TIMEOUT, self.link.uplink.write_replay(node, bytes))
+                    .await
+                    .map_err(broken)?
+                    .map_err(broken)?;
                 tokio::time::sleep(REPLAY_TIME_PER_BYTE * bytes.len() as u32).await;
             }
             return Ok(());

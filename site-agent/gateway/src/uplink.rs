@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use quinn::{Connection, SendStream, WriteError};
@@ -18,6 +19,8 @@ pub(crate) const REPLAY_PRIORITY: i32 = -1;
 const RESERVE_BYTES: u64 = 256 << 10;
 /// Long enough that the keyframes of all cameras at once don't count as a full uplink.
 const MEASURING_PERIOD: Duration = Duration::from_secs(1);
+/// How often a card's replay looks for room in the send window.
+const REPLAY_POLL: Duration = Duration::from_millis(20);
 
 pub(crate) struct Uplink {
     pub(crate) connection: Connection,
@@ -58,6 +61,26 @@ impl Uplink {
             written
         })
         .await
+    }
+
+    /// Writes a card's replay, which waits behind live video. It gets half of the send window, or it would lock that video out.
+    pub(crate) async fn write_replay(
+        &self,
+        stream: &mut SendStream,
+        mut bytes: &[u8],
+    ) -> Result<(), WriteError> {
+        let window = TransportSettings::gateway().send_window;
+        while !bytes.is_empty() {
+            self.connection.set_send_window(window / 2);
+            // quinn would wake the task at once, since the whole window has room.
+            let written = pin!(stream.write(bytes)).poll(&mut Context::from_waker(Waker::noop()));
+            self.connection.set_send_window(window);
+            match written {
+                Poll::Ready(count) => bytes = &bytes[count?..],
+                Poll::Pending => tokio::time::sleep(REPLAY_POLL).await,
+            }
+        }
+        Ok(())
     }
 
     pub(crate) async fn write_video(

@@ -111,6 +111,7 @@ pub struct ReplicationRulesWatch {
     site_may_be_lost: AtomicBool,
     /// In order of preference. Empty except at a site with a hub.
     lines: Mutex<Vec<UplinkLine>>,
+    gives_way: Mutex<bool>,
 }
 
 /// The next segments of the backlog, in the order of sending.
@@ -158,6 +159,7 @@ impl ReplicationRulesWatch {
             buckets: Mutex::new(ClassBuckets::new(wire::clock::now())),
             site_may_be_lost: AtomicBool::new(false),
             lines: Mutex::default(),
+            gives_way: Mutex::default(),
         }
     }
 
@@ -198,6 +200,15 @@ impl ReplicationRulesWatch {
     /// Whether the line's budget lets no more of this site's own footage pass.
     pub fn is_used_up(&self, path: PathIndex) -> bool {
         self.lines.lock().get(path.0).and_then(|line| line.budget).is_some_and(|budget| budget.is_used_up())
+    }
+
+    /// Says whether the site leaves its line to a standby, and sends only what people ask for.
+    pub fn set_gives_way(&self, gives_way: bool) {
+        *self.gives_way.lock() = gives_way;
+    }
+
+    pub(crate) fn gives_way(&self) -> bool {
+        *self.gives_way.lock()
     }
 
     /// The limits on a line, in the order in which they are tried.

@@ -107,10 +107,11 @@ impl TrafficShaper {
         self.rate(class) == Some(0.0)
     }
 
-    /// The rate limit of a class, in payload bytes per second. A budget that is used up leaves only what people ask for.
+    /// The rate limit of a class, in payload bytes per second. A budget that is used up, or a drill on a thin line, leaves only
+    /// what people ask for.
     pub(crate) fn rate(&self, class: TrafficClass) -> Option<f64> {
-        let is_used_up = class != TrafficClass::Fetch && self.replication.is_used_up(self.path);
-        if is_used_up { Some(0.0) } else { self.configured_rate(class) }
+        let is_held_back = self.replication.is_used_up(self.path) || self.replication.gives_way();
+        if is_held_back && class != TrafficClass::Fetch { Some(0.0) } else { self.configured_rate(class) }
     }
 
     /// For what has begun. It is finished beyond a budget, or it would block the streams that requested footage needs. So is

@@ -101,7 +101,7 @@ impl<'a> Prober<'a> {
         let _probes = probe::spawn_camera_probes(&targets, &asked, &pace, &is_late);
         loop {
             tokio::select! {
-                Some(answer) = answers.recv() => self.handle(&cameras, answer),
+                Some((answer, _)) = answers.recv() => self.handle(&cameras, answer),
                 Some(()) = self.trials.finished() => {}
             }
         }

@@ -23,6 +23,8 @@ pub struct SimulatedFailures {
     pub link: bool,
     /// Stop recording.
     pub recording: bool,
+    /// A standby is expected to record the cameras, for which it needs the line.
+    pub takeover: bool,
 }
 
 /// The last drill that the hub has announced.
@@ -84,9 +86,15 @@ fn lost(drill: &proto::Drill) -> SimulatedFailures {
     let real = !drill.shadow;
     match drill.kind() {
         DrillKind::Unspecified => SimulatedFailures::default(),
-        DrillKind::Recorder => SimulatedFailures { heartbeats: true, link: false, recording: real },
-        DrillKind::Wan => SimulatedFailures { heartbeats: true, link: real, recording: false },
-        DrillKind::Site => SimulatedFailures { heartbeats: true, link: real, recording: real },
+        DrillKind::Recorder => {
+            SimulatedFailures { heartbeats: true, link: false, recording: real, takeover: true }
+        }
+        DrillKind::Wan => {
+            SimulatedFailures { heartbeats: true, link: real, recording: false, takeover: false }
+        }
+        DrillKind::Site => {
+            SimulatedFailures { heartbeats: true, link: real, recording: real, takeover: false }
+        }
     }
 }
 
@@ -103,7 +111,7 @@ mod tests {
         let mut drilling = AnnouncedDrill::default();
         let announced = drill(7, DrillKind::Recorder, false);
         drilling.handle_order(Some(&announced), 1_000_000);
-        let lost = SimulatedFailures { heartbeats: true, link: false, recording: true };
+        let lost = SimulatedFailures { heartbeats: true, link: false, recording: true, takeover: true };
         assert_eq!(drilling.simulated_failures(30_999_999), lost);
         assert_eq!(drilling.remaining(1_000_000), Some(Duration::from_secs(30)));
         assert_eq!(drilling.simulated_failures(31_000_000), SimulatedFailures::default());
@@ -136,11 +144,15 @@ mod tests {
         for kind in [DrillKind::Recorder, DrillKind::Wan, DrillKind::Site] {
             assert_eq!(
                 lost(&drill(1, kind, true)),
-                SimulatedFailures { heartbeats: true, ..SimulatedFailures::default() }
+                SimulatedFailures {
+                    heartbeats: true,
+                    takeover: kind == DrillKind::Recorder,
+                    ..SimulatedFailures::default()
+                }
             );
         }
         assert_eq!(lost(&drill(1, DrillKind::Unspecified, false)), SimulatedFailures::default());
-        let site = SimulatedFailures { heartbeats: true, link: true, recording: true };
+        let site = SimulatedFailures { heartbeats: true, link: true, recording: true, takeover: false };
         assert_eq!(lost(&drill(1, DrillKind::Site, false)), site);
     }
 

@@ -3,6 +3,7 @@
 //! Never delays recording: it follows the archive's events and live parts, and what it misses is sent later.
 
 mod connection;
+mod drill;
 mod forward;
 mod lines;
 mod renewal;
@@ -114,6 +115,7 @@ impl Uplink {
             never = lines.run() => match never {},
             never = book.resolve_on_request(discovery, config.proxy.clone()) => match never {},
             never = self.renew_certificates(&book) => match never {},
+            never = self.give_way_in_drills() => match never {},
             never = self.forward(&book, &settings) => match never {},
         }
         lines.close().await;

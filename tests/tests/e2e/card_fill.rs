@@ -130,6 +130,36 @@ fn the_standby_fills_them_through_a_gateway_that_passes_replay() {
     takeover_leaves_no_gap(site("shop-1", vec![slow_to_start()]).with_gateway(GatewayLine::Wan));
 }
 
+#[test]
+#[ignore = "long: a takeover of two minutes; ops/test.sh --long"]
+fn a_cut_late_in_a_takeover_is_put_down_to_the_line_and_filled() {
+    let cameras = vec![camera_with_card("till-1", "on"), holdfast_tests::scene::camera("yard")];
+    play(&[site("shop-1", cameras)], &STANDBY, |scene| {
+        start(scene)?;
+        scene.await_protected(0)?;
+        scene.rig.kill_agent(0)?;
+        scene.await_recorded(Side::Hub, 0, wall(), 65.0)?;
+        let cut = wall();
+        scene.rig.sites[0].cable.cut()?;
+        wait_until("the standby has lost its sessions", PATIENCE, || {
+            let why = scene.why(0)?;
+            Ok(["shop-1/till-1", "shop-1/yard"]
+                .iter()
+                .all(|name| why["standby_cameras"][name]["detail"].is_string()))
+        })?;
+        scene.rig.sites[0].cable.heal()?;
+        let outage = (cut, wall());
+        await_filled(scene, Side::Hub, "till-1", outage)?;
+        let timeline = scene.coverage(Side::Hub, 0, "yard", outage)?;
+        let gap = spans(&timeline)?.last().context("a span")?;
+        ensure!(
+            gap["cause"] == "lost_packets" && gap["detail"].to_string().contains("the line was down"),
+            "{timeline:#}"
+        );
+        Ok(())
+    });
+}
+
 fn slow_to_start() -> CameraPlan {
     let camera = camera_with_card("till-1", "on");
     CameraPlan { spec: camera.spec.replace("gop=10", "gop=30"), ..camera }

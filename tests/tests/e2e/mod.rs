@@ -121,6 +121,7 @@ mod site_problems;
 mod site_updates;
 mod snapshots;
 mod standby;
+mod standby_line;
 mod startup;
 mod status;
 mod stolen;

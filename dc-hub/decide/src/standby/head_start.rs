@@ -140,6 +140,13 @@ impl HeadStart {
         running.into_iter().flatten().map(|(camera, stream)| (camera, *stream))
     }
 
+    /// Gives a camera of the running head start another stream.
+    pub(super) fn replace(&mut self, camera: &CameraId, stream: StreamRole) {
+        if let Phase::Running { cameras, .. } = &mut self.phase {
+            cameras.insert(camera.clone(), stream);
+        }
+    }
+
     /// The camera is recorded from now on. Returns whether it had a head start.
     pub(super) fn hand_on(&mut self, camera: &CameraId) -> bool {
         let Phase::Running { cameras, .. } = &mut self.phase else { return false };

@@ -19,7 +19,7 @@ mod tests;
 pub use disturbance::{DisturbanceWatch, LostCameras};
 pub use placement::{HostCapacity, Placement, PlacementFailure, PlacementRequest, place};
 pub use prober::CameraReachability;
-pub use runner::{StandbyAction, StandbyRunner, StandbyRunnerSettings};
+pub use runner::{LineDemand, OpenStream, StandbyAction, StandbyRunner, StandbyRunnerSettings};
 pub use streams::{
     StandbyReadiness, StreamRole, StreamSelection, StreamTestOutcome, UnprotectedReason, select_streams,
 };

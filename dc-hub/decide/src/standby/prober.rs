@@ -82,6 +82,11 @@ impl CameraReachability {
         self.late_at = late_at;
     }
 
+    /// Sets the longest pause between two answers, for a line whose round trip is longer than the probes' interval.
+    pub fn set_break_after(&mut self, break_after: Duration) {
+        self.break_after = break_after;
+    }
+
     fn has_held(&self, last_answer: BootInstant, now: BootInstant) -> bool {
         let excused_until = self.late_at.map_or(last_answer, |late| late.max(last_answer));
         now.since(excused_until) <= self.break_after

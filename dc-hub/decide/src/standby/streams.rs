@@ -140,7 +140,7 @@ pub fn standby_readiness(
     chosen.chain(rest).collect()
 }
 
-fn cheapest(spec: &CameraSpec) -> (StreamRole, u64) {
+pub(super) fn cheapest(spec: &CameraSpec) -> (StreamRole, u64) {
     match spec.sub_rate {
         Some(sub) if sub < spec.main_rate => (StreamRole::Sub, sub.0),
         _ => (StreamRole::Main, spec.main_rate.0),

@@ -384,6 +384,20 @@ fn recording_starts_for_late_cameras_and_restarts_after_it_ends() {
 }
 
 #[test]
+fn a_main_stream_makes_room_for_a_camera_that_answers_late() {
+    let mut log = Log::fleet(1);
+    let spec = crate::control::SiteSpec { uplink: BitsPerSecond(5 * MEGABIT), ..site_spec(1) };
+    log.must(ControlCommand::SetSite { site: site(1), spec });
+    let mut hub = Hub::new(log);
+    hub.seen = answering(1);
+    hub.activate();
+    assert_eq!(hub.begin(), [record(1)]);
+    hub.seen = answering(2);
+    assert_eq!(hub.runner.refit(None, &hub.seen), [(camera(&site(1), 1), Some(StreamRole::Sub))]);
+    assert_eq!(hub.begin(), [StandbyAction::Record { camera: camera(&site(1), 2), stream: StreamRole::Sub }]);
+}
+
+#[test]
 fn failback_starts_no_cameras_and_releases_single_session_ones() {
     // Were a camera begun now that the site doesn't record, giving back would lose it.
     let mut log = Log::fleet(1);

@@ -14,6 +14,8 @@ use wire::{LedgerId, OriginKind, SiteId, StreamId, UnixMicros};
 
 /// The longest gap between consecutive segments of one recorder: the duration of a frame or two.
 pub(super) const SEGMENT_GAP_MAX: Duration = Duration::from_millis(500);
+/// Frames reach two recorders at different times, so their numbers within a span differ by up to this much video.
+const COUNT_ERROR_MAX: Duration = Duration::from_secs(1);
 
 /// Removes what the standby recorded before its last pause before `at`: that had another reason. Returns
 /// when that pause began.
@@ -46,7 +48,7 @@ pub(super) fn recorded(
 }
 
 /// Compares the recordings of site and standby frame by frame, ignoring what the standby recorded before
-/// `earlier`.
+/// `earlier`. Needs the site's footage here.
 pub(super) fn compare(
     archive: &ArchiveReader,
     site: &SiteId,
@@ -56,7 +58,7 @@ pub(super) fn compare(
 ) -> anyhow::Result<FrameComparison> {
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for (located, standby) in segments(archive, site, stream, within)? {
-        if standby && earlier.is_some_and(|earlier| located.end <= earlier) {
+        if !located.held || (standby && earlier.is_some_and(|earlier| located.end <= earlier)) {
             continue;
         }
         let Some(segment) = located.entry.segment() else { continue };
@@ -77,16 +79,61 @@ pub(super) fn site_frames(
     stream: &StreamId,
     span: Span,
 ) -> anyhow::Result<u64> {
+    Ok(frames_within(&segments(archive, site, stream, span)?, false, span))
+}
+
+/// For each of the site's own segments in a span, whether its footage is here.
+pub(super) fn arrived(
+    archive: &ArchiveReader,
+    site: &SiteId,
+    stream: &StreamId,
+    span: Span,
+) -> anyhow::Result<Vec<bool>> {
     let segments = segments(archive, site, stream, span)?;
-    let of_site =
-        segments.iter().filter(|(_, standby)| !standby).filter_map(|(located, _)| located.entry.segment());
-    let frames = of_site.flat_map(|segment| &segment.fragments).map(|fragment| {
-        let (start, length) =
-            (UnixMicros(fragment.start_us), f64::from(fragment.duration_90k.max(1)) / 90_000.0);
-        let share_before = |at: UnixMicros| (at.since(start).as_secs_f64() / length).min(1.0);
-        f64::from(fragment.video_frames) * (share_before(span.1) - share_before(span.0))
-    });
-    Ok(frames.sum::<f64>().round() as u64)
+    Ok(segments.iter().filter(|(_, standby)| !standby).map(|(located, _)| located.held).collect())
+}
+
+/// Compares the numbers of frames where both have recorded, for a stream of which the site has sent only entries.
+pub(super) fn count(
+    archive: &ArchiveReader,
+    site: &SiteId,
+    stream: &StreamId,
+    recorded: &RecordedSpans,
+) -> anyhow::Result<FrameComparison> {
+    let mut found = FrameComparison::default();
+    let Some(whole) = extent(&recorded.standby) else { return Ok(found) };
+    let segments = segments(archive, site, stream, whole)?;
+    for both in recorded.site.iter().filter_map(|span| shared(*span, whole)) {
+        let expected = frames_within(&segments, false, both);
+        let missing = expected.saturating_sub(frames_within(&segments, true, both));
+        let is_loss = both.1.since(both.0).mul_f64(missing as f64 / expected.max(1) as f64) > COUNT_ERROR_MAX;
+        found.compared += expected;
+        found.lost += if is_loss { missing } else { 0 };
+    }
+    Ok(found)
+}
+
+/// From the start of the first span to the end of the last.
+pub(super) fn extent(spans: &[Span]) -> Option<Span> {
+    Some((spans.first()?.0, spans.last()?.1))
+}
+
+pub(super) fn shared(one: Span, other: Span) -> Option<Span> {
+    Some((one.0.max(other.0), one.1.min(other.1))).filter(|(from, to)| from < to)
+}
+
+fn frames_within(segments: &[(StoredEntry, bool)], of_standby: bool, span: Span) -> u64 {
+    let own = segments.iter().filter(|(_, standby)| *standby == of_standby);
+    let frames = own
+        .filter_map(|(located, _)| located.entry.segment())
+        .flat_map(|segment| &segment.fragments)
+        .map(|fragment| {
+            let (start, length) =
+                (UnixMicros(fragment.start_us), f64::from(fragment.duration_90k.max(1)) / 90_000.0);
+            let share_before = |at: UnixMicros| (at.since(start).as_secs_f64() / length).min(1.0);
+            f64::from(fragment.video_frames) * (share_before(span.1) - share_before(span.0))
+        });
+    frames.sum::<f64>().round() as u64
 }
 
 /// Compares two recordings.
@@ -131,7 +178,8 @@ fn is_measured(ledger: &LedgerId) -> bool {
     ledger.origin.kind() == OriginKind::Recorder
 }
 
-/// Segments in the vault in the order of time, and whether a standby recorded them.
+/// Segments in the order of time, and whether a standby recorded them. The site's own count even if only their entries are here,
+/// since their policy or a thin line may keep them at the site.
 fn segments(
     archive: &ArchiveReader,
     site: &SiteId,
@@ -140,9 +188,9 @@ fn segments(
 ) -> anyhow::Result<Vec<(StoredEntry, bool)>> {
     let mut found = Vec::new();
     for located in archive.query(site, stream, from, to)? {
-        if is_measured(&located.ledger) && located.held && located.entry.segment().is_some() {
+        if is_measured(&located.ledger) && located.entry.segment().is_some() {
             let standby = archive.ledger(&located.ledger).is_some_and(|record| record.standby);
-            found.push((located, standby));
+            found.extend((located.held || !standby).then_some((located, standby)));
         }
     }
     found.sort_by_key(|(located, _)| (located.start, located.ledger.clone(), located.seq));

@@ -69,6 +69,8 @@ pub struct DrillUpdate {
 pub const DRILL_UPDATES_MAX: usize = 4096;
 /// How long to wait for the last footage of the site after a drill: its segment has to be closed and sent.
 const FOOTAGE_TIMEOUT: Duration = Duration::from_secs(90);
+/// How long the site's footage is awaited once its entries are here. Without it, frames are counted instead of compared.
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often to check whether it has arrived.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of attempts to record the result in the control log.
@@ -237,6 +239,7 @@ impl DrillService {
         let is_forwarded =
             took_over && running.course.host.as_ref().is_some_and(|host| *host != self.inner.node);
         self.until_settled(site, ended, within, is_forwarded).await;
+        let _ = tokio::time::timeout(COMPARISON_TIMEOUT, self.until_arrived(site, (within.0, ended))).await;
         let (inner, of) = (self.inner.clone(), site.clone());
         let (index, report) = tokio::task::spawn_blocking(move || {
             let index = running.drill.index;
@@ -251,7 +254,7 @@ impl DrillService {
         Ok(())
     }
 
-    /// Waits for the footage of the site up to `end`, and for that of a standby on another machine, but not longer than
+    /// Waits for the site's entries up to `end`, and for the footage of a standby on another machine, but not longer than
     /// [`FOOTAGE_TIMEOUT`].
     async fn until_settled(&self, site: &SiteId, end: UnixMicros, within: Span, is_forwarded: bool) {
         let here = || {
@@ -274,6 +277,17 @@ impl DrillService {
                 "the failover drill's report is incomplete: some of the site's footage has not reached the \
                  hub"
             );
+        }
+    }
+
+    /// Waits for the rest of the streams that the site is sending.
+    async fn until_arrived(&self, site: &SiteId, span: Span) {
+        let archive = &self.inner.archive;
+        let is_partial = |arrived: Vec<bool>| arrived.contains(&true) && arrived.contains(&false);
+        for stream in measure::recorded(archive, site, span).unwrap_or_default().into_keys() {
+            while measure::arrived(archive, site, &stream, span).is_ok_and(is_partial) {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
         }
     }
 
@@ -317,12 +331,17 @@ impl Inner {
             })
             .collect();
         let mut compared = BTreeMap::new();
-        if drill.order.kind == DrillKind::Recorder {
-            for (stream, _) in recorded.iter().filter(|(_, recorded)| !recorded.standby.is_empty()) {
-                let earlier = earlier.get(stream).copied();
-                compared
-                    .insert(stream.clone(), measure::compare(&self.archive, site, stream, within, earlier)?);
-            }
+        let mut counted = Vec::new();
+        for (stream, spans) in recorded.iter().filter(|_| drill.order.kind == DrillKind::Recorder) {
+            let both = measure::extent(&spans.standby).and_then(|whole| measure::shared(whole, within));
+            let Some(both) = both else { continue };
+            let frames = if measure::arrived(&self.archive, site, stream, both)?.contains(&false) {
+                counted.push(stream.to_string());
+                measure::count(&self.archive, site, stream, spans)?
+            } else {
+                measure::compare(&self.archive, site, stream, within, earlier.get(stream).copied())?
+            };
+            compared.insert(stream.clone(), frames);
         }
         let earlier = earlier.into_values().max();
         let facts = ReportInput {
@@ -336,6 +355,12 @@ impl Inner {
             earlier,
         };
         let mut report = report::draw_up(facts);
+        if !counted.is_empty() {
+            let streams = counted.join(", ");
+            report.notes.push(format!(
+                "the site has not sent all of {streams}, so those frames were counted instead of compared"
+            ));
+        }
         report.modules = self.modules.get().map(|of_site| of_site(site)).unwrap_or_default();
         for camera in report.cameras.iter_mut().filter(|_| drill.order.shadow) {
             let count = |gap| measure::site_frames(&self.archive, site, &camera.stream, gap);

@@ -9,7 +9,7 @@ use decide::control::{Drill, DrillKind};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::kinds;
-use super::measure::{SEGMENT_GAP_MAX, longest_gap};
+use super::measure::{SEGMENT_GAP_MAX, longest_gap, merge_spans, shared};
 
 /// The allowed time from the last heartbeat of a failed recorder until a standby has taken over
 /// (docs/design/quorum.md, goal 3).
@@ -123,9 +123,26 @@ fn takeover_problems(report: &Report) -> Vec<String> {
         if camera.frames.lost + camera.frames.altered > 0 {
             let FrameComparison { lost, altered, .. } = camera.frames;
             problems.push(format!("{stream}: the standby missed {lost} frames and altered {altered}"));
+        } else if let Some(missed) = missed_by_standby(camera, course).filter(|_| report.shadow) {
+            problems.push(format!(
+                "{stream}: the standby missed {:.1} s that the site recorded",
+                missed.as_secs_f64()
+            ));
         }
     }
     problems
+}
+
+/// The time between the standby's first frame and the end of the failure that only the site has. A comparison of frames doesn't show
+/// a camera that the standby has given up.
+fn missed_by_standby(camera: &CameraReport, course: &DrillTimeline) -> Option<Duration> {
+    let due = (camera.first_frame_us?, course.over_us?);
+    let length = |(from, to): (UnixMicros, UnixMicros)| to.since(from);
+    let missed = camera.recorded.site.iter().filter_map(|span| shared(*span, due)).map(|of_site| {
+        let of_both = camera.recorded.standby.iter().filter_map(|span| shared(*span, of_site));
+        length(of_site).saturating_sub(of_both.map(length).sum())
+    });
+    Some(missed.sum::<Duration>()).filter(|missed| *missed > SEGMENT_GAP_MAX)
 }
 
 /// Checks a drill in which the site couldn't be reached: no standby may take over.
@@ -156,10 +173,12 @@ fn left_out(earlier: UnixMicros, begun: UnixMicros) -> String {
     )
 }
 
-/// The stream that the standby recorded; if none, the site's first one.
+/// The stream that the standby recorded last; if none, the site's first one.
 fn stream_of<'a>(camera: &CameraId, recorded: &'a BTreeMap<StreamId, RecordedSpans>) -> Option<&'a StreamId> {
     let of = || recorded.iter().filter(|(stream, _)| stream.camera() == camera.local());
-    let by_standby = of().find(|(_, recorded)| !recorded.standby.is_empty());
+    let by_standby = of()
+        .filter(|(_, recorded)| !recorded.standby.is_empty())
+        .max_by_key(|(_, recorded)| recorded.standby.last().map(|span| span.1));
     by_standby.or_else(|| of().find(|(_, recorded)| !recorded.site.is_empty())).map(|(stream, _)| stream)
 }
 
@@ -170,7 +189,10 @@ fn camera_report(
     recorded: &BTreeMap<StreamId, RecordedSpans>,
     compared: &BTreeMap<StreamId, FrameComparison>,
 ) -> CameraReport {
-    let recorded = recorded.get(stream).cloned().unwrap_or_default();
+    // The standby may have changed between the camera's streams.
+    let of_camera = recorded.iter().filter(|(other, _)| other.camera() == stream.camera());
+    let standby = merge_spans(of_camera.flat_map(|(_, spans)| spans.standby.clone()).collect());
+    let recorded = RecordedSpans { standby, ..recorded.get(stream).cloned().unwrap_or_default() };
     let silent = course.last_beat_us.unwrap_or(course.begun_us);
     let first = recorded.standby.iter().find(|span| span.1 > silent).map(|span| span.0.max(silent));
     let ended = course.ended_us.unwrap_or(UnixMicros::MAX);
@@ -330,6 +352,8 @@ pub(super) mod tests {
         problem(DrillTimeline { over_us: Some(at(9.0)), ..course() }, beside(), FRAMES, "ended early");
         let interrupted = DrillTimeline { interrupted: Some("another leader".to_owned()), ..course() };
         problem(interrupted, beside(), FRAMES, "interrupted: another leader");
+        let given_up = RecordedSpans { standby: vec![(at(2.7), at(12.0))], ..beside() };
+        problem(course(), given_up, FRAMES, "the standby missed 18.0 s");
         let alone = RecordedSpans { standby: Vec::new(), ..beside() };
         problem(course(), alone, FRAMES, "till-1/main was not recorded by the standby");
     }

@@ -131,6 +131,11 @@ impl GatewayLink {
         state.uplink_full && state.last_heartbeat.is_some_and(|at| age(at) <= HEARTBEAT_AGE_MAX)
     }
 
+    /// Whether a heartbeat has just shown that the gateway's line works.
+    pub(crate) fn is_heard(&self) -> bool {
+        self.state().last_heartbeat.is_some_and(|at| age(at) <= HEARTBEAT_AGE_MAX)
+    }
+
     pub(super) fn is_connected(&self) -> bool {
         self.state().close_reason.is_none()
     }

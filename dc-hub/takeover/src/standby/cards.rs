@@ -1,4 +1,4 @@
-//! Fills the seconds of a takeover from the cameras' cards, over the routes on which the standby records.
+//! Fills the seconds of a takeover, and the standby's own gaps, from the cameras' cards, over the routes on which the standby records.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use recorder::card::{CardContext, CardFiller, CardRole, Scope};
 use recorder::recording::virtual_server::StreamStatuses;
 use recorder::settings::{Camera, StandbyConfig};
 use tokio::task::JoinSet;
-use wire::{ReplicationMode, clock};
+use wire::{ReplicationMode, UnixMicros, clock};
 
 /// What the site had recorded in this time before its last heartbeat may not have left it.
 const UNSENT: Duration = Duration::from_secs(3);
 /// How long the site is taken to have been silent, if this host hasn't heard it.
 const SILENCE_ASSUMED: Duration = Duration::from_secs(10);
-/// Nothing further from the takeover is fetched over the site's line. The site does that when it is back.
+/// Nothing from longer before the takeover is fetched over the site's line. The site does that when it is back.
 const REACH: Duration = Duration::from_secs(60);
 /// The time that a card gets to write what it has recorded, and the standby to start all cameras.
 const DELAY: Duration = Duration::from_secs(10);
@@ -77,7 +77,7 @@ impl SiteCards {
     ) -> CardContext {
         let (now, boot_us) = clock::wall_and_boot_time();
         let silence = home_beat.map_or(SILENCE_ASSUMED, |beat| BootInstant(boot_us).since(beat));
-        let within = now - (silence + UNSENT + config.fragment).min(REACH)..now + REACH;
+        let within = now - (silence + UNSENT + config.fragment).min(REACH)..UnixMicros::MAX;
         CardContext {
             site: config.site.clone(),
             archive: self.archive.clone(),

@@ -14,7 +14,9 @@
 //! | `recorders` | records the cameras of one site | why |
 //! | `route`, `routes` | the ways to a site's cameras: direct, and through each gateway | what is recorded |
 //! | `route_choice` | which of them a camera uses (pure) | |
-//! | `uplink_governor` | when sub streams replace main streams (pure) | |
+//! | `uplink_governor` | how much of the site's line the streams may take (pure) | which streams |
+//! | `round_trips` | a route's round trip, and whether it has a queue (pure) | |
+//! | `stalled_cameras` | which cameras need frequent probes (pure) | |
 //! | `site` | one site's task | other sites |
 //!
 //! No call blocks, and all outputs go through bounded queues. Each site has its own task, so that problems of
@@ -26,11 +28,13 @@ mod head_starts;
 mod modules;
 pub mod protection;
 mod recorders;
+mod round_trips;
 mod route;
 mod route_choice;
 mod routes;
 mod site;
 mod site_spec;
+mod stalled_cameras;
 mod uplink_governor;
 
 use std::collections::BTreeMap;
@@ -40,7 +44,7 @@ use archive::Archive;
 use archive::live::LiveSegments;
 use cluster::boot;
 use cluster::load::NodeLoad;
-use decide::control::ControlState;
+use decide::control::{BitsPerSecond, ControlState};
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::standby::{LostCameras, StandbyRunnerSettings, StreamRole};
@@ -58,6 +62,7 @@ pub use head_starts::HeadStarts;
 pub use modules::StandbyModules;
 pub use protection::CameraProtection;
 pub use site_spec::SiteStandbySpec;
+use stalled_cameras::StalledCameras;
 
 /// Everything that a [`StandbyHost`] needs.
 #[derive(Clone)]
@@ -76,6 +81,8 @@ pub struct StandbyHostOptions {
     pub modules: Arc<StandbyModules>,
     pub head_starts: Arc<HeadStarts>,
     pub load: NodeLoad,
+    /// Returns the present `standby.uplink_mbit`.
+    pub configured_uplink: Arc<dyn Fn() -> BitsPerSecond + Send + Sync>,
 }
 
 /// The streams of a head start.
@@ -112,6 +119,7 @@ struct SiteHandle {
     /// The control log has changed something about the site. Other entries wake no task, since there are thousands of both.
     news: Arc<Notify>,
     signs: watch::Sender<RecorderSigns>,
+    stalled: StalledCameras,
     protection: BTreeMap<CameraId, CameraProtection>,
 }
 
@@ -120,6 +128,8 @@ struct SiteHandle {
 struct RecorderSigns {
     /// The last one.
     heartbeat: Option<(BootInstant, LostCameras)>,
+    /// The cameras of which that heartbeat reported nothing new.
+    stalled: Vec<CameraId>,
     /// Since that heartbeat.
     closed_at: Option<BootInstant>,
     /// When it last ran according to a gateway, if that is after the other two.
@@ -155,12 +165,13 @@ impl StandbyHost {
 
     /// This node has received a heartbeat of the site's own recorder.
     pub fn handle_site_recorder_heartbeat(&self, site: &SiteId, heartbeat: &Heartbeat) {
-        self.note_signs(site, |signs| {
-            *signs = RecorderSigns {
+        if let Some(handle) = self.shared.sites.lock().get_mut(site) {
+            handle.signs.send_replace(RecorderSigns {
                 heartbeat: Some((boot(), LostCameras::of(heartbeat))),
+                stalled: handle.stalled.update(boot(), &heartbeat.cameras),
                 ..RecorderSigns::default()
-            };
-        });
+            });
+        }
     }
 
     /// A connection of the site's own recorder was closed as when its process dies.
@@ -221,7 +232,15 @@ async fn supervise(
             }
             let ((signs, noticed), news) =
                 (watch::channel(RecorderSigns::default()), Arc::<Notify>::default());
-            sites.insert(site.clone(), SiteHandle { news: news.clone(), signs, protection: BTreeMap::new() });
+            sites.insert(
+                site.clone(),
+                SiteHandle {
+                    news: news.clone(),
+                    signs,
+                    stalled: StalledCameras::default(),
+                    protection: BTreeMap::new(),
+                },
+            );
             drop(sites);
             let (shared, site, states) = (shared.clone(), site.clone(), states.clone());
             let cancel = cancel.clone();

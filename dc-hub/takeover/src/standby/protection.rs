@@ -1,13 +1,13 @@
 //! Whether the standby could record each camera of a site if the site's own recorder failed now.
 
 use api::events::DetectorStatus;
-use api::status::{StandbyCamera, StandbyModule, StreamFlaws};
+use api::status::{FrameLoss, StandbyCamera, StandbyModule, StreamFlaws};
 use decide::standby::{StandbyReadiness, StreamTestOutcome, UnprotectedReason};
 use recorder::probe::StreamTestRecord;
 use recorder::recording::camera::CameraFailureKind;
 
 /// Whether a camera is protected by a standby.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct CameraProtection {
     pub protection: StandbyReadiness,
     /// The standby's last trial connection to the camera.
@@ -23,6 +23,9 @@ pub struct CameraProtection {
     /// Likewise.
     #[serde(default, skip_serializing_if = "StreamFlaws::is_empty")]
     pub flaws: StreamFlaws,
+    /// The frames that the node keeps losing while it records the camera.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub frame_loss: Option<FrameLoss>,
     /// Why the node gets no footage from the camera, while it tries to record it, or that its address is the node's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
@@ -45,6 +48,7 @@ impl CameraProtection {
             detectors: Vec::new(),
             flaws: StreamFlaws::default(),
             failure: None,
+            frame_loss: None,
             is_overloaded: false,
         }
     }
@@ -73,6 +77,7 @@ impl CameraProtection {
             },
             description: self.description(),
             gateway: self.gateway.clone(),
+            frame_loss: self.frame_loss,
             needs_attention: self.needs_attention(),
             tried_us: tried.map(|tried| tried.at),
             worked_us: tried.and_then(|tried| tried.last_success),

@@ -5,15 +5,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::status::StreamFindings;
 use archive::ArchiveError;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use decide::standby::StreamRole;
-use decide::{CameraId, Epoch, SiteId};
+use decide::{BootInstant, CameraId, Epoch, SiteId};
 use modules::Analysis;
 use recorder::recording::camera::{
-    self, AllowedAddresses, CameraSessionOptions, DescribedSession, FailedLoginLimit,
+    self, AllowedAddresses, CameraSessionOptions, DescribedSession, FailedLoginLimit, SiteLine,
+    StreamDelivery,
 };
 use recorder::recording::virtual_server::{
     HeadStart, StopReason, StreamStatus, StreamStatuses, VirtualServer, VirtualServerContext,
@@ -24,8 +26,10 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::proto::RecordingState;
 use wire::{ReplicationMode, StreamId};
 
-use super::uplink_governor::UplinkAdjustment;
-use super::{StandbyHostOptions, site_spec};
+use super::{StandbyHostOptions, boot, site_spec};
+
+/// A sub stream goes on for this long beside the main stream that replaces it, so that nothing is lost if the line can't carry that.
+const OVERLAP: Duration = Duration::from_secs(15);
 
 /// Why a camera is not being recorded.
 #[derive(Debug, thiserror::Error)]
@@ -41,6 +45,7 @@ pub(super) enum BeginError {
 pub(super) struct Recorders {
     options: StandbyHostOptions,
     site: SiteId,
+    pub(super) line: Arc<SiteLine>,
     /// Whether this host has authority over the site.
     took_over: bool,
     /// What runs on each camera now; nothing on the others.
@@ -60,8 +65,8 @@ pub(super) struct Recorders {
 struct CameraRecording {
     stream: StreamId,
     on: bool,
-    /// The sub stream is recorded only because a gateway's uplink was full.
-    is_reduced: bool,
+    /// The stream that this one replaces, and until when that goes on.
+    outgoing: Option<(StreamId, BootInstant)>,
 }
 
 struct PreparedConnection {
@@ -76,6 +81,7 @@ impl Recorders {
             options,
             site,
             took_over: false,
+            line: Arc::default(),
             analyses: BTreeMap::new(),
             server: None,
             beats: 0,
@@ -129,11 +135,16 @@ impl Recorders {
             self.options.head_starts.count_begun();
         }
         for (id, which) in cameras {
-            let Some((camera, stream)) = find(accepted, &id, which) else { continue };
-            let options = CameraSessionOptions::of(&self.as_recorded(accepted, camera, stream), stream);
-            self.prepared.remove(&id);
-            self.head_starts.insert(id, HeadStart::begin(options, &self.options.head_starts.memory));
+            self.start_ahead(accepted, id, which);
         }
+    }
+
+    fn start_ahead(&mut self, accepted: &StandbyConfig, id: CameraId, which: StreamRole) {
+        let Some((camera, stream)) = find(accepted, &id, which) else { return };
+        let options = CameraSessionOptions::of(&self.as_recorded(accepted, camera, stream), stream);
+        options.observer.set_line(&self.line);
+        self.prepared.remove(&id);
+        self.head_starts.insert(id, HeadStart::begin(options, &self.options.head_starts.memory));
     }
 
     /// Returns its cameras.
@@ -168,47 +179,66 @@ impl Recorders {
             None => server.start_stream(&camera, stream, prepared).await?,
         }
         self.cameras
-            .insert(id.clone(), CameraRecording { stream: stream.id.clone(), on: true, is_reduced: false });
+            .insert(id.clone(), CameraRecording { stream: stream.id.clone(), on: true, outgoing: None });
         Ok(())
     }
 
-    /// Replaces a camera's main stream with its sub stream, or the reverse.
-    pub(super) async fn adjust(
+    /// Changes a camera's recording or head start to another stream, or ends it because the line has no room for any.
+    pub(super) async fn switch(
         &mut self,
         accepted: &StandbyConfig,
         id: &CameraId,
-        adjustment: UplinkAdjustment,
+        which: Option<StreamRole>,
     ) -> Result<(), BeginError> {
-        let is_reduced = adjustment == UplinkAdjustment::Reduce;
-        self.end(id, StopReason::Stopped);
-        self.record(accepted, id, if is_reduced { StreamRole::Sub } else { StreamRole::Main }).await?;
-        self.cameras.entry(id.clone()).and_modify(|recorded| recorded.is_reduced = is_reduced);
+        let was_ahead = self.head_starts.remove(id).is_some();
+        let Some(which) = which else {
+            self.end(id, StopReason::Stopped);
+            // In a heartbeat it would be idle, which means that it isn't to be recorded.
+            self.cameras.remove(id);
+            return Ok(());
+        };
+        let Some(old) =
+            self.cameras.get(id).filter(|recorded| recorded.on).map(|recorded| recorded.stream.clone())
+        else {
+            if was_ahead && self.may_start_ahead(accepted, id, which) {
+                self.start_ahead(accepted, id.clone(), which);
+            }
+            return Ok(());
+        };
+        let (camera, stream) = find(accepted, id, which).ok_or(BeginError::Unknown)?;
+        if stream.id == old {
+            return Ok(());
+        }
+        let overlaps = which == StreamRole::Main && !camera.single_session;
+        self.status(id).iter().for_each(|status| status.observer.set_stands_in(false));
+        if !overlaps {
+            self.server(accepted).stop_stream(&old, StopReason::Stopped);
+        }
+        self.record(accepted, id, which).await.inspect_err(|_| self.end(id, StopReason::Stopped))?;
+        if let Some(recorded) = self.cameras.get_mut(id).filter(|_| overlaps) {
+            recorded.outgoing = Some((old, boot() + OVERLAP));
+        }
         Ok(())
     }
 
-    /// The cameras that an adjustment applies to, among those that use the uplink.
-    pub(super) fn cameras_to_adjust(
-        &self,
-        accepted: &StandbyConfig,
-        adjustment: UplinkAdjustment,
-        uses_uplink: impl Fn(&CameraId) -> bool,
-    ) -> Vec<CameraId> {
-        let is_eligible = |id: &CameraId, recorded: &CameraRecording| match adjustment {
-            UplinkAdjustment::Restore => recorded.is_reduced,
-            UplinkAdjustment::Reduce => {
-                find(accepted, id, StreamRole::Sub).is_some_and(|(_, sub)| sub.id != recorded.stream)
+    /// Stops the sub streams whose main streams have had their time.
+    pub(super) fn end_overlaps(&mut self) {
+        let Some(server) = &self.server else { return };
+        for (id, recorded) in &mut self.cameras {
+            if let Some((stream, _)) = recorded.outgoing.take_if(|(_, until)| *until <= boot()) {
+                server.stop_stream(&stream, StopReason::Stopped);
+                // The camera may have had no session for both.
+                server.connect_now(&[id.local().to_owned()].into());
             }
-        };
-        let eligible = self
-            .cameras
-            .iter()
-            .filter(|(id, recorded)| recorded.on && uses_uplink(id) && is_eligible(id, recorded));
-        let mut cameras: Vec<_> = eligible.map(|(id, _)| id.clone()).collect();
-        cameras.sort_by_key(|id| accepted.camera(id.local()).map(|camera| camera.priority));
-        match adjustment {
-            UplinkAdjustment::Reduce => cameras[..cameras.len().div_ceil(2)].to_vec(),
-            UplinkAdjustment::Restore => cameras.pop().into_iter().collect(),
         }
+    }
+
+    /// How the streams of recordings and head starts have arrived.
+    pub(super) fn deliveries(&self) -> BTreeMap<CameraId, StreamDelivery> {
+        let ahead = self.head_starts.iter().map(|(id, ahead)| (id.clone(), ahead.delivery()));
+        let recorded =
+            self.cameras.keys().filter_map(|id| Some((id.clone(), self.status(id)?.observer.delivery())));
+        ahead.chain(recorded).collect()
     }
 
     /// Cameras that no longer have the stream that is being recorded.
@@ -221,10 +251,6 @@ impl Recorders {
         let affected =
             self.cameras.iter().filter(|(id, recorded)| recorded.on && is_gone(id, &recorded.stream));
         affected.map(|(id, _)| id.clone()).collect()
-    }
-
-    pub(super) fn is_reduced(&self, id: &CameraId) -> bool {
-        self.cameras.get(id).is_some_and(|recorded| recorded.on && recorded.is_reduced)
     }
 
     /// Of the present run.
@@ -309,6 +335,9 @@ impl Recorders {
         if let (Some(recorded), Some(server)) = (self.cameras.get_mut(id), &self.server) {
             recorded.on = false;
             server.stop_stream(&recorded.stream, reason);
+            if let Some((stream, _)) = recorded.outgoing.take() {
+                server.stop_stream(&stream, reason);
+            }
         }
     }
 
@@ -322,7 +351,7 @@ impl Recorders {
             fragment: accepted.fragment,
             modules: self.options.modules.host.clone(),
         };
-        self.server.get_or_insert_with(|| VirtualServer::standby(base()))
+        self.server.get_or_insert_with(|| VirtualServer::standby(base()).over_line(self.line.clone()))
     }
 
     /// Ends the run in the background. The next one has another origin.
@@ -349,7 +378,8 @@ impl Recorders {
         self.beats += 1;
         let statuses = server.statuses().snapshot();
         let camera = |(id, recorded): (&CameraId, &CameraRecording)| {
-            camera_beat(id, recorded, statuses.get(&recorded.stream))
+            let stream = recorded.outgoing.as_ref().map_or(&recorded.stream, |(stream, _)| stream);
+            camera_beat(id, recorded, statuses.get(stream))
         };
         Some(Heartbeat {
             origin: server.origin(),

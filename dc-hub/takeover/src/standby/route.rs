@@ -10,27 +10,30 @@ use decide::evidence::CameraProbeResult;
 use decide::standby::{CameraReachability, StreamRole, StreamTestOutcome};
 use decide::{BootInstant, CameraId};
 use futures::FutureExt;
-use recorder::probe::{self, CameraTester, IsLate, Pace, ProbeAnswer, ProbeResult, ProbeTarget};
+use recorder::probe::{self, CameraTester, IsLate, Pace, ProbeAnswer, ProbeTarget, TimedProbeResult};
 use recorder::recording::camera::{AllowedAddresses, OnvifClient, TunnelDialer};
 use recorder::settings::{Camera, StandbyConfig};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use super::protection::trial;
+use super::round_trips::RoundTrips;
 use super::{boot, site_spec};
 
 const ANSWER_QUEUE_SIZE: usize = 256;
-/// If the one camera that is asked often has died, the others must answer before the path counts as interrupted.
-const SENTINEL_OVERDUE: Duration = Duration::from_millis(700);
+/// If the one camera that is asked often has died, the others must answer before the path counts as interrupted. So they
+/// are asked once its answer is this late.
+const SENTINEL_OVERDUE: Duration = Duration::from_millis(200);
 
 pub(super) struct Route {
     pub(super) prober: CameraReachability,
     pub(super) trials: CameraTester,
+    pub(super) round_trips: RoundTrips,
     /// The cameras as they are reached on this route, without those that this node may not connect to.
     cameras: BTreeMap<CameraId, Camera>,
     targets: Vec<Arc<ProbeTarget<CameraId>>>,
     probes: JoinSet<()>,
-    answers: mpsc::Receiver<ProbeResult<CameraId>>,
+    answers: mpsc::Receiver<TimedProbeResult<CameraId>>,
     pace: watch::Sender<Pace<CameraId>>,
     /// When the one camera that is asked often in calm times has last answered.
     sentinel_heard: BootInstant,
@@ -44,6 +47,7 @@ impl Route {
         Self {
             prober,
             trials: CameraTester::new(),
+            round_trips: RoundTrips::default(),
             cameras: BTreeMap::new(),
             targets: Vec::new(),
             probes: JoinSet::new(),
@@ -78,14 +82,19 @@ impl Route {
     }
 
     /// Returns when to call it again at the latest.
-    pub(super) fn set_calm(&mut self, is_calm: bool) -> Option<BootInstant> {
+    pub(super) fn set_calm(&mut self, is_calm: bool, stalled: &[CameraId]) -> Option<BootInstant> {
         let (now, late_at) = (boot(), self.load.late_at());
         self.prober.set_late_at(late_at);
-        let overdue = self.sentinel_heard.max(late_at.unwrap_or_default()) + SENTINEL_OVERDUE;
+        // A camera is asked again only when it has answered.
+        let round_trip = self.round_trips.base();
+        self.prober.set_break_after((probe::INTERVAL + probe::TIMEOUT).max(round_trip + probe::TIMEOUT / 2));
+        let overdue = self.sentinel_heard.max(late_at.unwrap_or_default())
+            + probe::INTERVAL.max(round_trip)
+            + SENTINEL_OVERDUE;
         let sentinel = self.sentinel().filter(|_| is_calm && now < overdue);
         let is_line_down = self.prober.answering().is_empty();
         let pace = match (sentinel, &self.last_sentinel) {
-            (Some(sentinel), _) => Pace::Calm(sentinel.clone()),
+            (Some(sentinel), _) => Pace::Calm { sentinel: sentinel.clone(), stalled: stalled.to_vec() },
             (None, Some(last)) if is_line_down => Pace::LineDown(last.clone()),
             (None, _) => Pace::Urgent,
         };
@@ -116,7 +125,10 @@ impl Route {
 
     /// Takes in the results of probes. Ready with a camera whose answer has changed.
     pub(super) fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<CameraId> {
-        while let Poll::Ready(Some((camera, answer))) = self.answers.poll_recv(cx) {
+        while let Poll::Ready(Some(((camera, answer), took))) = self.answers.poll_recv(cx) {
+            if answer.is_some() {
+                self.round_trips.add(boot(), &camera, took);
+            }
             let before = self.answer(&camera);
             self.prober.set_late_at(self.load.late_at());
             self.prober.handle_answer(boot(), &camera, answer.map(evidence));

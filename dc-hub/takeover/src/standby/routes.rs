@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::task::Poll;
+use std::time::Duration;
 
 use cluster::config::address_map::own_address_advice;
-use decide::control::SiteRecord;
+use decide::control::{RecordingLoad, SiteRecord};
 use decide::evidence::{CameraProbeResult, CameraProbeResults};
 use decide::standby::streams::{select_streams, standby_readiness};
 use decide::standby::{
@@ -111,8 +112,8 @@ impl SiteRoutes {
     }
 
     /// Returns when to call it again at the latest.
-    pub(super) fn set_calm(&mut self, is_calm: bool) -> Option<BootInstant> {
-        self.routes.values_mut().filter_map(|route| route.set_calm(is_calm)).min()
+    pub(super) fn set_calm(&mut self, is_calm: bool, stalled: &[CameraId]) -> Option<BootInstant> {
+        self.routes.values_mut().filter_map(|route| route.set_calm(is_calm, stalled)).min()
     }
 
     /// Waits until a camera's answer changes. Returns the camera if it has just become reachable. Cancel safe.
@@ -152,6 +153,25 @@ impl SiteRoutes {
         &self.answering
     }
 
+    /// The longest round trip of the routes that cameras use.
+    pub(super) fn round_trip(&self) -> Duration {
+        self.in_use().map(|route| route.round_trips.base()).max().unwrap_or_default()
+    }
+
+    /// Whether probes queue on a route that cameras use.
+    pub(super) fn is_congested(&self) -> bool {
+        self.in_use().any(|route| route.round_trips.is_congested(boot()))
+    }
+
+    /// The routes on which cameras are reached, or were until all fell silent.
+    fn in_use(&self) -> impl Iterator<Item = &Route> {
+        let counts = |camera: &CameraId| self.answering.is_empty() || self.answering.contains_key(camera);
+        let is_chosen = move |id: &RouteId| {
+            self.choices.iter().any(|(camera, choice)| choice.current() == id && counts(camera))
+        };
+        self.routes.iter().filter(move |(id, _)| is_chosen(id)).map(|(_, route)| route)
+    }
+
     pub(super) fn gateway_of(&self, camera: &CameraId) -> Option<&str> {
         match self.choices.get(camera)?.current() {
             id @ RouteId::Gateway(name) if self.routes.contains_key(id) => Some(name),
@@ -184,13 +204,16 @@ impl SiteRoutes {
         }
     }
 
-    pub(super) fn protection(&self, site: &SiteRecord) -> BTreeMap<CameraId, CameraProtection> {
+    pub(super) fn protection(
+        &self,
+        site: &SiteRecord,
+        budget: RecordingLoad,
+    ) -> BTreeMap<CameraId, CameraProtection> {
         let (selected, is_overloaded) =
             (self.selected_streams(site), self.options.load.overloaded_since().is_some());
-        let found =
-            standby_readiness(&site.cameras, &self.answering, site.spec.standby_budget(), |camera, role| {
-                self.last_trial(camera, role).map(trial)
-            });
+        let found = standby_readiness(&site.cameras, &self.answering, budget, |camera, role| {
+            self.last_trial(camera, role).map(trial)
+        });
         let describe = |(camera, mut protection): (CameraId, StandbyReadiness)| {
             if self.choices.contains_key(&camera)
                 && self.routes.values().all(|route| route.camera(&camera).is_none())

@@ -1,80 +1,269 @@
-//! Decides when cameras change to their sub streams because a gateway's uplink is full, and back. Pure.
+//! Finds out how much of a site's line a standby may use, from how its streams arrive. Pure.
 //!
-//! The configured bandwidth of an uplink is a guess. Each change of stream costs the pictures up to the next
-//! keyframe, so main streams are tried again rarely, and more rarely after each failure.
+//! The planned rate may be unknown, wrong or out of date. When the line is full, the budget goes straight to what has arrived. It grows
+//! again in steps, and more rarely after each step that has failed. Budgets are sums of planned rates, which have a margin.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use decide::BootInstant;
+use decide::standby::{LineDemand, OpenStream};
+use decide::{BootInstant, CameraId};
+use recorder::recording::camera::StreamDelivery;
 use wire::backoff::Backoff;
 
-/// Longer than a burst of keyframes.
-const REDUCE_AFTER: Duration = Duration::from_secs(3);
-/// A stream that was stopped keeps the uplink busy until its TEARDOWN is answered or given up.
-const DRAIN_TIME: Duration = Duration::from_secs(5);
-/// An uplink that has room for less than this still counts as full.
-const PAUSE_MAX: Duration = Duration::from_millis(1_250);
-const RESTORE: Backoff = Backoff::new(Duration::from_secs(120), Duration::from_secs(3600));
+/// How long a full line is measured.
+const MEASURE_FOR: Duration = Duration::from_millis(1_400);
+/// So many round trips are added to each wait, since TCP needs them to reach its rate.
+const ROUND_TRIPS: u32 = 8;
+/// A late or skipped frame shows a full line for this long.
+const SIGN_LASTS: Duration = Duration::from_secs(3);
+/// After a reduction the stopped streams drain, and the new ones begin.
+const SETTLE_TIME: Duration = Duration::from_secs(3);
+/// Late streams that deliver this share of real time are catching up, or at least keeping up.
+const KEEPING_UP: f64 = 0.97;
+/// The share of what has arrived that is used if some main streams stay, and if cameras have to be left out.
+const SHARE_WITH_MAIN_STREAMS: f64 = 0.75;
+const SHARE_FOR_CAMERAS: f64 = 0.9;
+const GROW_AFTER: Backoff = Backoff::new(Duration::from_secs(20), Duration::from_secs(640));
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum UplinkAdjustment {
-    /// Replace the less important half of the main streams with sub streams.
-    Reduce,
-    /// Give one camera its main stream back.
-    Restore,
+/// The state of a site's line at one moment.
+pub(super) struct LineSample<'a> {
+    pub(super) demand: &'a LineDemand,
+    pub(super) deliveries: &'a BTreeMap<CameraId, StreamDelivery>,
+    /// The highest budget that may be tried.
+    pub(super) ceiling_bps: u64,
+    pub(super) round_trip: Duration,
+    /// Probes wait in a queue, or a gateway says that its uplink is full.
+    pub(super) is_congested: bool,
+    /// The line is down or this node is late, so that delays say nothing about the line's rate.
+    pub(super) is_void: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct UplinkGovernor {
-    /// From when the uplink counts as full, and when it last was.
-    full: Option<(BootInstant, BootInstant)>,
-    last_adjustment: Option<(UplinkAdjustment, BootInstant)>,
-    failed_restores: u32,
+    /// `None` while the planned budget holds.
+    budget_bps: Option<u64>,
+    /// Since when the line is full, and what had arrived by then.
+    full: Option<(BootInstant, BTreeMap<CameraId, StreamDelivery>)>,
+    settled_at: BootInstant,
+    /// Since when the line has carried the present streams.
+    calm_since: Option<BootInstant>,
+    /// What was used before the last step up, until that step has proved itself.
+    before_growth_bps: Option<u64>,
+    failed_steps: u32,
 }
 
+/// An open stream, and the share of real time that it has delivered.
+type Measured = (OpenStream, f64);
+
 impl UplinkGovernor {
-    pub(super) fn update(&mut self, now: BootInstant, is_full: bool) -> Option<UplinkAdjustment> {
-        let adjustment = if is_full { self.reduction(now) } else { self.restoration(now) }?;
-        self.last_adjustment = Some((adjustment, now));
-        Some(adjustment)
+    pub(super) fn budget_bps(&self) -> Option<u64> {
+        self.budget_bps
     }
 
-    fn reduction(&mut self, now: BootInstant) -> Option<UplinkAdjustment> {
-        let since =
-            self.full.filter(|(_, last)| now.since(*last) <= PAUSE_MAX).map_or(now, |(since, _)| since);
-        let is_due = now.since(since) >= REDUCE_AFTER;
-        self.full = Some((if is_due { now + DRAIN_TIME } else { since }, now));
-        if is_due && matches!(self.last_adjustment, Some((UplinkAdjustment::Restore, _))) {
-            self.failed_restores += 1;
+    pub(super) fn update(&mut self, now: BootInstant, line: &LineSample<'_>) {
+        if line.is_void || now < self.settled_at {
+            self.full = None;
+            self.calm_since = None;
+        } else if line.is_full(now) {
+            self.calm_since = None;
+            self.reduce(now, line);
+        } else {
+            self.full = None;
+            self.grow(now, line);
         }
-        is_due.then_some(UplinkAdjustment::Reduce)
     }
 
-    fn restoration(&self, now: BootInstant) -> Option<UplinkAdjustment> {
-        let calm_since = self.last_adjustment?.1.max(self.full?.1);
-        (now.since(calm_since) >= RESTORE.after(self.failed_restores)).then_some(UplinkAdjustment::Restore)
+    fn reduce(&mut self, now: BootInstant, line: &LineSample<'_>) {
+        let slack = ROUND_TRIPS * line.round_trip;
+        self.full.get_or_insert_with(|| (now, line.deliveries.clone()));
+        let Some((since, before)) = self.full.take_if(|(since, _)| now.since(*since) >= MEASURE_FOR + slack)
+        else {
+            return;
+        };
+        let mut all = Vec::new();
+        let mut late = Vec::new();
+        for (camera, stream, delivery) in line.streams() {
+            let video = delivery.video.saturating_sub(before.get(camera).unwrap_or(delivery).video);
+            let measured = (*stream, video.div_duration_f64(now.since(since)));
+            all.push(measured);
+            late.extend(is_recent(delivery.behind_us, now).then_some(measured));
+        }
+        if delivered_share(&late) >= KEEPING_UP {
+            return;
+        }
+        let before_growth = self.before_growth_bps.take();
+        self.failed_steps += u32::from(before_growth.is_some());
+        self.budget_bps = Some(before_growth.unwrap_or_else(|| carried_bps(all, line.demand.used_bps())));
+        self.settled_at = now + SETTLE_TIME + slack;
     }
+
+    fn grow(&mut self, now: BootInstant, line: &LineSample<'_>) {
+        let calm_for = now.since(*self.calm_since.get_or_insert(now));
+        // A line that is slightly too slow takes a while to show it, but has a queue from the start.
+        if calm_for >= GROW_AFTER.after(0) && !line.is_congested && self.before_growth_bps.take().is_some() {
+            self.failed_steps = 0;
+        }
+        if calm_for < GROW_AFTER.after(self.failed_steps) || line.is_congested {
+            return;
+        }
+        let used = line.demand.used_bps();
+        let Some(step) = line.demand.next_step_bps else { return };
+        let next = used.saturating_add(step.max(used / 2)).min(line.ceiling_bps);
+        if next > self.budget_bps.unwrap_or(line.demand.planned_bps) {
+            // After a failure only the smallest step is tried.
+            let next = if self.failed_steps > 0 { next.min(used.saturating_add(step)) } else { next };
+            self.budget_bps = Some(next).filter(|next| *next != line.demand.planned_bps);
+            self.before_growth_bps = Some(used);
+            self.calm_since = Some(now);
+        }
+    }
+}
+
+impl LineSample<'_> {
+    fn streams(&self) -> impl Iterator<Item = (&CameraId, &OpenStream, &StreamDelivery)> {
+        self.demand
+            .open
+            .iter()
+            .filter_map(|(camera, stream)| Some((camera, stream, self.deliveries.get(camera)?)))
+    }
+
+    /// A late stream alone may have a wrong clock or a weak radio link. It takes a queue as well, or else, since some lines drop
+    /// packets instead, skipped frames in most of the traffic.
+    fn is_full(&self, now: BootInstant) -> bool {
+        let is_late = self.streams().any(|(_, _, delivery)| is_recent(delivery.behind_us, now));
+        let skipping = self.streams().filter(|(_, _, delivery)| is_recent(delivery.skipped_us, now));
+        let skipping = Vec::from_iter(skipping.map(|(_, stream, _)| stream));
+        let skipping_bps = skipping.iter().map(|stream| stream.rate_bps).fold(0, u64::saturating_add);
+        let costs_no_other_camera =
+            skipping.len() > 1 || skipping.iter().any(|one| one.smallest_bps < one.rate_bps);
+        is_late && (self.is_congested || (skipping_bps > self.demand.used_bps() / 2 && costs_no_other_camera))
+    }
+}
+
+fn is_recent(at_us: Option<u64>, now: BootInstant) -> bool {
+    at_us.is_some_and(|at_us| now.since(BootInstant(at_us)) < SIGN_LASTS)
+}
+
+/// The share of the streams' rate that has arrived.
+fn delivered_share(streams: &[Measured]) -> f64 {
+    let arrived: f64 = streams.iter().map(|(stream, share)| stream.rate_bps as f64 * share).sum();
+    let planned: f64 = streams.iter().map(|(stream, _)| stream.rate_bps as f64).sum();
+    if planned > 0.0 { (arrived / planned).min(1.0) } else { 1.0 }
+}
+
+/// The budget for a full line. No camera is left out before the smallest streams were tried, and never the last one.
+fn carried_bps(mut streams: Vec<Measured>, used_bps: u64) -> u64 {
+    let smallest = || streams.iter().map(|(stream, _)| stream.smallest_bps);
+    let every_camera = smallest().fold(0, u64::saturating_add);
+    if every_camera < used_bps {
+        return every_camera
+            .max((used_bps as f64 * delivered_share(&streams) * SHARE_WITH_MAIN_STREAMS) as u64);
+    }
+    let any_camera = smallest().max().unwrap_or(0);
+    // A camera that sends nothing may be dead, which must cost no other camera its place.
+    streams.retain(|(_, share)| *share > 0.0);
+    any_camera.max((used_bps as f64 * delivered_share(&streams) * SHARE_FOR_CAMERAS) as u64)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::UplinkAdjustment::{Reduce, Restore};
+    use decide::standby::StreamRole;
+
     use super::*;
 
-    fn adjustments(is_full: impl Fn(u64) -> bool) -> Vec<(u64, UplinkAdjustment)> {
-        let mut governor = UplinkGovernor::default();
-        let at = |second| BootInstant(1) + Duration::from_secs(second);
-        (0..400).filter_map(|second| Some((second, governor.update(at(second), is_full(second))?))).collect()
+    const MAIN: u64 = 4_500_000;
+    const SUB: u64 = 450_000;
+    const TICK: Duration = Duration::from_millis(500);
+
+    /// Eight cameras of 4 and 0.4 Mbit/s, whose streams all get the same share of what they need.
+    #[derive(Default)]
+    struct Shop {
+        governor: UplinkGovernor,
+        now: BootInstant,
+        planned_bps: u64,
+        deliveries: BTreeMap<CameraId, StreamDelivery>,
+        has_no_queue: bool,
+        overloaded: Duration,
+    }
+
+    impl Shop {
+        /// The numbers of cameras and of main streams.
+        fn selection(&self) -> (u64, u64) {
+            let budget = self.governor.budget_bps().unwrap_or(self.planned_bps);
+            ((budget / SUB).min(8), (budget.saturating_sub(8 * SUB) / (MAIN - SUB)).min(8))
+        }
+
+        fn demand(&self) -> LineDemand {
+            let (cameras, mains) = self.selection();
+            let stream = |n| {
+                let (role, rate_bps) =
+                    if n < mains { (StreamRole::Main, MAIN) } else { (StreamRole::Sub, SUB) };
+                (
+                    CameraId::new(format!("shop/cam-{n}")).unwrap(),
+                    OpenStream { role, rate_bps, smallest_bps: SUB },
+                )
+            };
+            LineDemand {
+                open: (0..cameras).map(stream).collect(),
+                planned_bps: self.planned_bps,
+                every_camera_bps: 8 * SUB,
+                next_step_bps: (mains < 8).then_some(if cameras < 8 { SUB } else { MAIN - SUB }),
+            }
+        }
+
+        fn run(&mut self, seconds: u32, mbit: f64) -> (u64, u64) {
+            for _ in 0..2 * seconds {
+                self.now = self.now + TICK;
+                let demand = self.demand();
+                let share = (mbit * 1.125e6 / demand.used_bps() as f64).min(1.0);
+                self.overloaded += TICK * u32::from(share < 1.0);
+                for camera in demand.open.keys() {
+                    let delivery = self.deliveries.entry(camera.clone()).or_default();
+                    delivery.video += TICK.mul_f64(share);
+                    delivery.behind_us = delivery.behind_us.max((share < 1.0).then_some(self.now.0));
+                }
+                let sample = LineSample {
+                    demand: &demand,
+                    deliveries: &self.deliveries,
+                    ceiling_bps: self.planned_bps.max(8 * SUB),
+                    round_trip: Duration::ZERO,
+                    is_congested: share < 1.0 && !self.has_no_queue,
+                    is_void: mbit <= 0.0,
+                };
+                self.governor.update(self.now, &sample);
+            }
+            self.selection()
+        }
     }
 
     #[test]
-    fn bursts_change_nothing() {
-        assert_eq!(adjustments(|second| second % 4 < 2), []);
+    fn an_unknown_line_is_found_in_one_step_and_rarely_tried_again() {
+        let mut shop = Shop { planned_bps: 8 * MAIN, ..Shop::default() };
+        assert_eq!(shop.run(2, 10.0), (8, 1));
+        assert_eq!(shop.run(3600, 10.0), (8, 1));
+        assert!(shop.overloaded < Duration::from_secs(36), "{:?}", shop.overloaded);
     }
 
     #[test]
-    fn a_failed_return_to_a_main_stream_doubles_the_wait() {
-        let found = adjustments(|second| matches!(second, 0..=11 | 132..=135));
-        assert_eq!(found, [(3, Reduce), (11, Reduce), (131, Restore), (135, Reduce), (375, Restore)]);
+    fn a_changing_line_is_followed_and_cameras_are_left_out_last() {
+        let mut shop = Shop { planned_bps: 16_000_000, ..Shop::default() };
+        assert_eq!([shop.run(60, 20.0), shop.run(3, 3.0), shop.run(9, 3.0)], [(8, 3), (8, 0), (6, 0)]);
+        assert_eq!(shop.run(120, 20.0), (8, 3));
+        assert_eq!(shop.run(15, 0.1), (1, 0));
+    }
+
+    #[test]
+    fn a_plan_that_is_too_low_is_exceeded_up_to_the_ceiling() {
+        let mut shop = Shop { planned_bps: 2_400_000, ..Shop::default() };
+        assert_eq!([shop.run(5, 20.0), shop.run(600, 20.0)], [(5, 0), (8, 0)]);
+    }
+
+    #[test]
+    fn a_burst_a_cut_and_slow_clocks_change_nothing() {
+        let mut shop = Shop { planned_bps: 8_000_000, ..Shop::default() };
+        assert_eq!([shop.run(1, 3.0), shop.run(5, 10.0), shop.run(30, 0.0)], [(8, 1); 3]);
+        shop.has_no_queue = true;
+        assert_eq!(shop.run(60, 3.0), (8, 1));
     }
 }

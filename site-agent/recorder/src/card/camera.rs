@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use api::status::{CardState, CardStatus};
 use archive::ArchiveError;
+use futures::future::OptionFuture;
 use tokio::sync::{Mutex, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use wire::{StreamId, UnixMicros, clock};
@@ -18,14 +19,17 @@ use super::live_watch::{Devices, LiveWatch};
 use super::place::{Piece, Replayed, place};
 use super::plan::{self, Period, Scope};
 use super::retries::{EmptyCard, Next, Retries, Setback};
+use crate::recording::camera::LineState;
 use crate::settings::Camera;
 
 /// So many cards are replayed at once by this process.
 static SESSIONS: Semaphore = Semaphore::const_new(2);
 
 /// How fast a card is read, in multiples of real time. A standby shares the site's line with its live recordings.
-const SPEED_AT_SITE: u32 = 8;
-const SPEED_AT_STANDBY: u32 = 1;
+const SPEED_AT_SITE: f64 = 8.0;
+const SPEED_AT_STANDBY: f64 = 1.0;
+/// A card waits while the site's line has no room for this speed.
+const SPEED_MIN: f64 = 0.1;
 const IDLE: Duration = Duration::from_secs(2);
 const INSPECT_EVERY: Duration = Duration::from_secs(600);
 /// A question that fails is repeated after this time, then twice as late, and so on.
@@ -126,7 +130,8 @@ impl Task {
 
     /// Returns the pause until the next step.
     async fn step(&mut self, camera: &Camera) -> Result<Duration, ArchiveError> {
-        let interruptions = LiveWatch::if_well(&self.context, &self.stream).map(|live| live.interruptions());
+        let interruptions =
+            LiveWatch::of_camera(&self.context, &self.stream).map(|live| live.interruptions());
         let (Some(interruptions), Some(client)) = (interruptions, CardClient::of(camera)) else {
             return Ok(IDLE);
         };
@@ -254,8 +259,15 @@ impl Task {
             }
             Some(_) => {}
         }
+        let line = LiveWatch::of_camera(&self.context, &self.stream).and_then(|live| live.line());
+        let _line_turn = OptionFuture::from(line.as_ref().map(|line| line.replay_turn.lock())).await;
         let _turn = SESSIONS.acquire().await;
-        let Some(live) = LiveWatch::if_well(&self.context, &self.stream) else { return Outcome::Postponed };
+        let line = line.as_ref().map(|line| line.state());
+        let speed_max = self.speed(camera, line);
+        if speed_max < SPEED_MIN {
+            return Outcome::Postponed;
+        }
+        let Some(live) = LiveWatch::of_camera(&self.context, &self.stream) else { return Outcome::Postponed };
         let neighbours = self.devices.neighbours(&self.stream);
         let live = live.with_neighbours(&neighbours);
         let period = plan::piece(gap, self.state.retries.empty_pieces());
@@ -272,7 +284,8 @@ impl Task {
             clock: inspection.clock,
             period: piece.with_margins(),
             needed: piece.inner(),
-            speed_max: if self.context.is_standby() { SPEED_AT_STANDBY } else { SPEED_AT_SITE },
+            speed_max,
+            window_bytes: line.map(|line| line.bytes_under_way(line.spare_bps())),
         };
         let mut replayed = Replayed::default();
         let fetched = tokio::select! {
@@ -309,6 +322,13 @@ impl Task {
             }
             (Ok(Stored::Nothing), Ok(())) => nothing(Setback::Nothing(age(&period)), period),
         }
+    }
+
+    /// How fast the card may be read, in multiples of real time. It is taken to hold the main stream.
+    fn speed(&self, camera: &Camera, line: Option<LineState>) -> f64 {
+        let most = if self.context.is_standby() { SPEED_AT_STANDBY } else { SPEED_AT_SITE };
+        let rate_bps = camera.streams.first().map_or(0, |main| main.rate_bps).max(1);
+        line.map_or(most, |line| most.min(line.spare_bps() / rate_bps as f64))
     }
 
     async fn conclude(

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use archive::Archive;
 use archive::live::LiveSegments;
-use wire::SiteId;
+use wire::{SiteId, StreamId};
 
 use super::plan::Scope;
 use crate::recording::virtual_server::StreamStatuses;
@@ -33,6 +33,12 @@ pub enum CardRole {
 }
 
 impl CardContext {
+    /// The camera's other streams that a standby has recorded in place of this one. A site has none.
+    pub(super) fn substitutes(&self, stream: &StreamId) -> Vec<StreamId> {
+        let all = if self.is_standby() { self.statuses.of_camera(stream.camera()) } else { Vec::new() };
+        all.into_iter().map(|(id, _)| id).filter(|id| id != stream).collect()
+    }
+
     pub(super) fn is_standby(&self) -> bool {
         matches!(self.role, CardRole::Standby(_))
     }

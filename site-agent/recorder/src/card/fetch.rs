@@ -31,7 +31,9 @@ pub(super) struct Request<'a> {
     /// A picture from here is certain to belong into the gap. It is empty if the gap is short.
     pub(super) needed: Period,
     /// The replay is read no faster than so many times real time.
-    pub(super) speed_max: u32,
+    pub(super) speed_max: f64,
+    /// The most that the camera may have under way on the site's line.
+    pub(super) window_bytes: Option<usize>,
 }
 
 /// What has arrived stays in `replayed`, also after an error.
@@ -116,6 +118,7 @@ async fn play(
     replayed: &mut Replayed,
 ) -> Result<(), CardError> {
     let mut replay = request.client.replay(recording, period.clone()).await?;
+    replay.limit_window(request.window_bytes);
     replayed.audio_track = replay.audio().cloned();
     let result = receive(request, &mut replay, replayed).await;
     replay.close().await;
@@ -134,7 +137,7 @@ async fn receive(
     let elapsed = || clock::now().saturating_duration_since(started);
     let (mut track, mut follows_loss, mut bytes) = (None, false, 0);
     while bytes < BYTES_MAX {
-        let left = (PATIENCE + 2 * delivered)
+        let left = (PATIENCE + 2 * delivered.div_f64(request.speed_max.min(1.0)))
             .checked_sub(elapsed())
             .ok_or_else(|| too_slow(delivered, elapsed()))?;
         let item = tokio::time::timeout(left, replay.next()).await;
@@ -158,7 +161,7 @@ async fn receive(
                 bytes += frame.data.len();
                 let follows_loss = std::mem::take(&mut follows_loss);
                 replayed.pictures.push(Picture { time, track, frame, follows_loss });
-                if let Some(early) = (delivered / request.speed_max).checked_sub(elapsed()) {
+                if let Some(early) = delivered.div_f64(request.speed_max).checked_sub(elapsed()) {
                     tokio::time::sleep(early).await;
                 }
             }

@@ -51,7 +51,16 @@ impl CardLedger {
         &self.stream
     }
 
+    /// What a standby has in a smaller stream isn't missed: the line had no room for more.
     fn spans(&self, period: &Period) -> Result<Vec<(Period, Meaning)>> {
+        let mut spans = self.spans_of(&self.stream, period)?;
+        for other in self.context.substitutes(&self.stream) {
+            spans = plan::with_substitute(&spans, &self.spans_of(&other, period)?);
+        }
+        Ok(spans)
+    }
+
+    fn spans_of(&self, stream: &StreamId, period: &Period) -> Result<Vec<(Period, Meaning)>> {
         let (CardContext { archive, site, role, .. }, now) = (&*self.context, clock::wall());
         let (tails, viewpoint): (Box<dyn UnfinishedSegments>, _) = match role {
             CardRole::Site => (Box::new(NoUnfinishedSegments), Viewpoint::Recorder),
@@ -62,7 +71,7 @@ impl CardLedger {
         };
         let context = TimelineContext { viewpoint, configured: true, now, ..TimelineContext::default() };
         let (runs, range) = (SiteRunIndex::of(archive, site), (period.start.min(now), period.end.min(now)));
-        let spans = overview(&runs, &*tails, (site, &self.stream), range, context)?.spans;
+        let spans = overview(&runs, &*tails, (site, stream), range, context)?.spans;
         let is_standby = self.context.is_standby();
         Ok(spans
             .iter()

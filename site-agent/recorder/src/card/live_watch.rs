@@ -1,5 +1,6 @@
 //! Tells whether the live recording of a stream is well, so that a replay never harms it for long.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -8,6 +9,7 @@ use wire::proto::RecordingState;
 use wire::{StreamId, UnixMicros, clock};
 
 use super::context::CardContext;
+use crate::recording::camera::SiteLine;
 use crate::recording::virtual_server::StreamStatus;
 use crate::settings::Camera;
 
@@ -39,25 +41,49 @@ impl Devices {
 /// A live recording that was well when this was made.
 pub(super) struct LiveWatch<'a> {
     context: &'a CardContext,
-    stream: &'a StreamId,
+    stream: StreamId,
     before: StreamStatus,
     neighbours: Vec<LiveWatch<'a>>,
 }
 
 impl<'a> LiveWatch<'a> {
-    pub(super) fn if_well(context: &'a CardContext, stream: &'a StreamId) -> Option<Self> {
-        Some(Self { context, stream, before: status_if_well(context, stream)?, neighbours: Vec::new() })
+    fn if_well(context: &'a CardContext, stream: &StreamId) -> Option<Self> {
+        Some(Self {
+            context,
+            stream: stream.clone(),
+            before: status_if_well(context, stream)?,
+            neighbours: Vec::new(),
+        })
+    }
+
+    /// Watches the camera's main stream, or the one that a standby records in its place.
+    pub(super) fn of_camera(context: &'a CardContext, main: &StreamId) -> Option<Self> {
+        Self::if_well(context, main)
+            .or_else(|| context.substitutes(main).iter().find_map(|stream| Self::if_well(context, stream)))
+    }
+
+    /// The site's line, if the recording comes over it.
+    pub(super) fn line(&self) -> Option<Arc<SiteLine>> {
+        self.before.observer.line().cloned()
     }
 
     /// A disturbance of one of these counts too, if it is well now.
-    pub(super) fn with_neighbours(self, streams: &'a [StreamId]) -> Self {
-        let neighbours = streams.iter().filter_map(|stream| Self::if_well(self.context, stream)).collect();
+    pub(super) fn with_neighbours(self, streams: &[StreamId]) -> Self {
+        // A standby has two streams of a camera only until it stops one of them.
+        let passing = self.context.substitutes(&self.stream);
+        let neighbours = streams
+            .iter()
+            .filter(|stream| !passing.contains(stream))
+            .filter_map(|stream| Self::if_well(self.context, stream))
+            .collect();
         Self { neighbours, ..self }
     }
 
     /// It changes whenever the recording may have got a gap.
     pub(super) fn interruptions(&self) -> u64 {
-        interruptions(&self.before)
+        let others = self.context.substitutes(&self.stream);
+        let others = others.iter().filter_map(|stream| self.context.statuses.get(stream));
+        interruptions(&self.before) + others.map(|status| interruptions(&status)).sum::<u64>()
     }
 
     /// Returns when the recording has stalled, lost frames or its session.
@@ -85,15 +111,16 @@ impl<'a> LiveWatch<'a> {
     }
 
     fn undisturbed(&self) -> Option<StreamStatus> {
-        let is_same =
-            |now: &StreamStatus| interruptions(now) == self.interruptions() && now.holes == self.before.holes;
+        let is_same = |now: &StreamStatus| {
+            interruptions(now) == interruptions(&self.before) && now.holes == self.before.holes
+        };
         let are_others_well = self.neighbours.iter().all(|other| other.undisturbed().is_some());
-        status_if_well(self.context, self.stream).filter(|now| is_same(now) && are_others_well)
+        status_if_well(self.context, &self.stream).filter(|now| is_same(now) && are_others_well)
     }
 }
 
 fn interruptions(status: &StreamStatus) -> u64 {
-    status.connects + status.write_errors
+    status.connects + status.skips + status.write_errors
 }
 
 fn patience(context: &CardContext) -> Duration {

@@ -57,6 +57,26 @@ impl Meaning {
     }
 }
 
+/// Gives the missed times of `spans` the meaning that they have in another stream. Both lists are consecutive.
+pub(super) fn with_substitute(
+    spans: &[(Period, Meaning)],
+    other: &[(Period, Meaning)],
+) -> Vec<(Period, Meaning)> {
+    let mut merged = Vec::new();
+    for (span, meaning) in spans {
+        if *meaning != Meaning::Missed {
+            merged.push((span.clone(), *meaning));
+            continue;
+        }
+        let later = &other[other.partition_point(|(part, _)| part.end <= span.start)..];
+        let within = later.iter().take_while(|(part, _)| part.start < span.end);
+        merged.extend(
+            within.map(|(part, meaning)| (part.start.max(span.start)..part.end.min(span.end), *meaning)),
+        );
+    }
+    merged
+}
+
 /// What a timeline asks of the card.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Gaps {
@@ -172,5 +192,21 @@ mod tests {
             [s(0..120), s(0..3_840), s(0..3_840)]
         );
         assert_eq!(piece(&s(0..100), 3), s(0..100));
+    }
+
+    #[test]
+    fn only_what_no_stream_has_is_missed() {
+        let period = |from, to| UnixMicros(from)..UnixMicros(to);
+        let main = [(period(0, 10), Recorded), (period(10, 90), Missed)];
+        let sub = [
+            (period(0, 12), Missed),
+            (period(12, 50), Recorded),
+            (period(50, 60), Missed),
+            (period(60, 90), Recorded),
+        ];
+        assert_eq!(
+            gaps(&with_substitute(&main, &sub), &period(0, 90)).missed,
+            [period(10, 12), period(50, 60)]
+        );
     }
 }

@@ -9,6 +9,7 @@
 
 mod schedule;
 mod tester;
+mod timeout;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,19 +20,21 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::settings::Camera;
 use crate::source::probe::{ProbeAddress, Prober};
+use timeout::ProbeTimeout;
 
 pub use crate::source::probe::ProbeAnswer;
 #[doc(hidden)]
 pub use crate::source::probe::is_rtsp_response;
 pub use schedule::StreamTestRecord;
 pub use tester::CameraTester;
+pub use timeout::{ROUND_TRIP_MAX, TIMEOUT};
 
 pub const INTERVAL: Duration = Duration::from_millis(500);
-/// Later responses count as missing, so that a broken network path is noticed within a second.
-pub const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// With [`TIMEOUT`], a camera's death is known before the hub takes its stalled recording for a fault of the recorder.
 const CALM_INTERVAL: Duration = Duration::from_secs(3);
+/// For a camera that the site's recorder is recording. It keeps the connection, which some cameras close after 30 idle seconds.
+const RECORDED_INTERVAL: Duration = Duration::from_secs(25);
 /// The longest wait for an answer on a machine that is late itself.
 const LATE_TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -40,18 +43,24 @@ const LATE_TIMEOUT: Duration = Duration::from_secs(4);
 pub enum Pace<I> {
     #[default]
     Urgent,
-    /// Only this camera, and those that don't answer, are asked at every [`INTERVAL`].
-    Calm(I),
+    /// Only the sentinel, and cameras that don't answer, are asked at every [`INTERVAL`].
+    Calm {
+        sentinel: I,
+        /// The cameras of which the site's recorder reports nothing new. The rest are known to work, and are asked rarely.
+        stalled: Vec<I>,
+    },
     /// No camera answers. Each attempt costs a connection, so only this one is tried at every [`INTERVAL`].
     LineDown(I),
 }
 
 impl<I: PartialEq> Pace<I> {
-    fn is_urgent_for(&self, camera: &I, has_answered: bool) -> bool {
+    fn interval(&self, camera: &I, has_answered: bool) -> Duration {
         match self {
-            Self::Urgent => true,
-            Self::Calm(sentinel) => sentinel == camera || !has_answered,
-            Self::LineDown(sentinel) => sentinel == camera,
+            Self::Urgent => INTERVAL,
+            Self::Calm { sentinel, .. } if sentinel == camera || !has_answered => INTERVAL,
+            Self::Calm { stalled, .. } if !stalled.contains(camera) => RECORDED_INTERVAL,
+            Self::LineDown(sentinel) if sentinel == camera => INTERVAL,
+            Self::Calm { .. } | Self::LineDown(_) => CALM_INTERVAL,
         }
     }
 }
@@ -79,11 +88,13 @@ impl<I> ProbeTarget<I> {
 
 /// `None` if there was no response in time.
 pub type ProbeResult<I> = (I, Option<ProbeAnswer>);
+/// A result, and how long the probe has taken.
+pub type TimedProbeResult<I> = (ProbeResult<I>, Duration);
 
 /// Probes all targets until the returned set is dropped. The first requests are spread evenly over [`INTERVAL`].
 pub fn spawn_camera_probes<I>(
     targets: &[Arc<ProbeTarget<I>>],
-    results: &mpsc::Sender<ProbeResult<I>>,
+    results: &mpsc::Sender<TimedProbeResult<I>>,
     pace: &watch::Sender<Pace<I>>,
     is_late: &IsLate,
 ) -> JoinSet<()>
@@ -108,7 +119,7 @@ where
 async fn probe_continuously<I>(
     target: Arc<ProbeTarget<I>>,
     wait: Duration,
-    results: mpsc::Sender<ProbeResult<I>>,
+    results: mpsc::Sender<TimedProbeResult<I>>,
     mut pace: watch::Receiver<Pace<I>>,
     is_late: IsLate,
 ) where
@@ -116,23 +127,29 @@ async fn probe_continuously<I>(
 {
     sleep(wait).await;
     let mut prober = Prober::new(target.address.clone());
+    let mut timeout = ProbeTimeout::default();
     loop {
         let asked = Instant::from_std(wire::clock::now());
-        let answer = prober.probe_until(out_of_patience(asked, &is_late)).await;
+        let limit = timeout.limit(prober.is_connected());
+        let answer = prober.probe_until(out_of_patience(asked, limit, &is_late)).await;
         let answer = answer.inspect_err(|why| tracing::trace!(%why)).ok();
-        if results.send((target.id.clone(), answer)).await.is_err() {
+        let took = asked.elapsed();
+        timeout.handle_result(answer.map(|_| took));
+        if results.send(((target.id.clone(), answer), took)).await.is_err() {
             return;
         }
-        let is_urgent = |pace: &Pace<I>| pace.is_urgent_for(&target.id, answer.is_some());
-        if !is_urgent(&pace.borrow()) {
-            let _ = tokio::time::timeout_at(asked + CALM_INTERVAL, pace.wait_for(is_urgent)).await;
+        loop {
+            let due = asked + pace.borrow_and_update().interval(&target.id, answer.is_some());
+            tokio::select! {
+                () = sleep_until(due) => break,
+                Ok(()) = pace.changed() => {}
+            }
         }
-        sleep_until(asked + INTERVAL).await;
     }
 }
 
-async fn out_of_patience(asked: Instant, is_late: &IsLate) {
-    sleep_until(asked + TIMEOUT).await;
+async fn out_of_patience(asked: Instant, limit: Duration, is_late: &IsLate) {
+    sleep_until(asked + limit).await;
     while is_late() && asked.elapsed() < LATE_TIMEOUT {
         sleep(TIMEOUT / 2).await;
     }

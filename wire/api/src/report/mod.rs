@@ -49,6 +49,9 @@ pub struct ReportedSite {
     pub missing_s: f64,
     /// Neither recorded nor missing: the site hasn't told, or a node that is down keeps it.
     pub unknown_s: f64,
+    /// The part of `missing_s` and `unknown_s` in which another stream of the camera was recorded, as by a standby on a thin line.
+    #[serde(default)]
+    pub recorded_instead_s: f64,
     /// All of `missing_s`, the largest part first.
     pub causes: Vec<CauseTotal>,
     /// The 20 worst: those that go on first, then the longest.
@@ -138,6 +141,7 @@ impl ReportedSite {
             recorded_s: 0.0,
             missing_s: 0.0,
             unknown_s: 0.0,
+            recorded_instead_s: 0.0,
             causes: Vec::new(),
             gaps: Vec::new(),
             gaps_more: 0,

@@ -50,7 +50,18 @@ impl ReportedSite {
         self.name.as_ref().map_or_else(|| self.site.to_string(), |name| format!("{name} ({})", self.site))
     }
 
+    /// `12.50% (99.20% in some stream)`. Both are rounded down.
     pub fn describe_share(&self) -> String {
+        let main = self.describe_main_share();
+        if self.recorded_instead_s <= 0.0 {
+            return main;
+        }
+        let share =
+            (self.recorded_s + self.recorded_instead_s) / (self.recorded_s + self.missing_s + self.unknown_s);
+        format!("{main} ({:.2}% in some stream)", (share * 10_000.0).floor() / 100.0)
+    }
+
+    fn describe_main_share(&self) -> String {
         match (self.recorded_percent(), self.unknown_s > 0.0) {
             (Some(percent), false) => format!("{percent:.2}%"),
             (Some(percent), true) => format!("at least {percent:.2}%"),

@@ -119,6 +119,9 @@ pub struct StandbyCamera {
     pub worked_us: Option<UnixMicros>,
     /// Why the standby gets no footage from the camera, or else why the last trial failed.
     pub detail: Option<String>,
+    /// Absent unless the standby records the camera and keeps losing its frames.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub frame_loss: Option<super::FrameLoss>,
     /// The camera's modules, including the built-in `motion`.
     #[serde(default)]
     pub modules: Vec<StandbyModule>,

@@ -99,14 +99,35 @@ fn it_leaves_out_busy_cameras_and_those_that_the_host_names() {
 }
 
 #[test]
-fn beside_a_silent_recorder_it_takes_only_what_the_line_has_to_spare() {
-    let mut log = Log::fleet(1);
-    let spec = crate::control::SiteSpec { uplink: BitsPerSecond(12 * MEGABIT), ..site_spec(1) };
-    log.must(ControlCommand::SetSite { site: site(1), spec });
-    let mut hub = Hub::heard(log);
-    assert_eq!(hub.review(secs(1)), None);
+fn beside_a_silent_recorder_it_takes_sub_streams_within_half_of_a_thin_line() {
+    let on_line = |megabit: u64| {
+        let mut log = Log::fleet(1);
+        let spec = crate::control::SiteSpec { uplink: BitsPerSecond(megabit * MEGABIT), ..site_spec(1) };
+        log.must(ControlCommand::SetSite { site: site(1), spec });
+        Hub::heard(log)
+    };
+    let subs = |count: u64| {
+        Some(StandbyAction::BeginHeadStart(
+            (1..=count).map(|c| (camera(&site(1), c), StreamRole::Sub)).collect(),
+        ))
+    };
+    assert_eq!([1, 5, 12].map(|megabit| on_line(megabit).review(secs(1))), [subs(1), subs(2), subs(2)]);
+    let mut hub = on_line(12);
     hub.runner.handle_connection_closed();
     assert_eq!(hub.review(ms(1)), both());
+}
+
+#[test]
+fn it_shrinks_with_the_line_and_grows_only_once_it_is_recorded() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    assert_eq!(hub.review(secs(1)), both());
+    let change = |c, stream| (camera(&site(1), c), stream);
+    let thin = Some(BitsPerSecond(MEGABIT / 2));
+    assert_eq!(hub.runner.refit(thin, &hub.seen), [change(1, Some(StreamRole::Sub)), change(2, None)]);
+    assert_eq!(hub.runner.refit(None, &hub.seen), []);
+    hub.activate();
+    assert_eq!(hub.begin().last(), Some(&record(2)));
+    assert_eq!(hub.runner.refit(None, &hub.seen), [change(1, Some(StreamRole::Main))]);
 }
 
 #[test]

@@ -7,7 +7,7 @@
   import { session } from '../../lib/session.svelte';
   import { t } from '../../texts';
   import DrillResult from '../drills/DrillResult.svelte';
-  import { describeShare } from './summary';
+  import { describeAnyStream, describeShare } from './summary';
 
   let { site, endUs }: { site: Schemas['ReportedSite']; endUs: number } = $props();
 
@@ -24,7 +24,10 @@
     <a class="name" href="/sites/{site.site}">{site.name ?? site.site}</a>
     <small>{t.units.cameras(site.cameras)}</small>
   </td>
-  <td class="n" data-label={t.report.recorded}><span class={['state', shape]}>{describeShare(site)}</span></td>
+  <td class="n" data-label={t.report.recorded}>
+    <span class={['state', shape]}>{describeShare(site)}</span>
+    {#if describeAnyStream(site)}<small>{describeAnyStream(site)}</small>{/if}
+  </td>
   <td data-label={t.report.gaps}>
     {#each site.causes as total (total.cause)}
       <div>{cause(total.cause)}: {formatLength(total.missing_s * SECOND)}</div>

@@ -4,10 +4,19 @@ import { report as texts } from './texts';
 type Figures = Pick<Schemas['ReportedSite'], 'recorded_share' | 'recorded_s' | 'missing_s' | 'unknown_s'>;
 
 /** Rounded down, so that 100% means all. */
+const percent = (share: number) => `${(Math.floor(share * 10_000) / 100).toFixed(2)}%`;
+
 export function describeShare({ recorded_share, recorded_s, missing_s, unknown_s }: Figures): string {
   if (!recorded_s && !missing_s) return unknown_s ? texts.notKnown : texts.noFootage;
-  const share = `${(Math.floor((recorded_share ?? 0) * 10_000) / 100).toFixed(2)}%`;
+  const share = percent(recorded_share ?? 0);
   return unknown_s ? texts.atLeast(share) : share;
+}
+
+/** The share that includes smaller streams. Empty if they add nothing. */
+export function describeAnyStream(site: Figures & { recorded_instead_s?: number }): string {
+  if (!site.recorded_instead_s) return '';
+  const all = site.recorded_s + site.missing_s + site.unknown_s;
+  return texts.inSomeStream(percent((site.recorded_s + site.recorded_instead_s) / all));
 }
 
 /** What there is to say, the worst first. Never empty. */

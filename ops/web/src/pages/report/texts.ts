@@ -23,6 +23,7 @@ export const report = {
   drills: 'Drills',
   storage: 'Storage left',
   atLeast: (share: string) => `at least ${share}`,
+  inSomeStream: (share: string) => `${share} in some stream`,
   notKnown: 'Not known',
   noFootage: 'No footage',
   none: 'None',

@@ -61,6 +61,10 @@ impl Replay {
         Self { playing: None, frames: Frames::new(period), audio: None, teardowns, waited: Duration::ZERO }
     }
 
+    pub(crate) fn limit_window(&mut self, bytes: Option<usize>) {
+        self.playing.iter_mut().for_each(|playing| playing.limit_window(bytes));
+    }
+
     pub fn audio(&self) -> Option<&AudioTrack> {
         self.audio.as_ref()
     }

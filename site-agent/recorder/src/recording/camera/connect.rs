@@ -8,6 +8,9 @@ use crate::source::rtsp::{
     TrackKind,
 };
 
+/// The most round trips of one step: TCP, TLS, a challenge and the request itself.
+pub(super) const ROUND_TRIPS_MAX: u32 = 5;
+
 pub(super) struct Playing {
     pub(super) session: rtsp::Playing,
     pub(super) address: Option<std::net::SocketAddr>,
@@ -97,7 +100,7 @@ async fn in_time<T>(
     step: Step,
     action: impl Future<Output = Result<T, RtspError>>,
 ) -> Result<T, Failure> {
-    let limit = task.stream.connect_timeout;
+    let limit = task.stream.connect_timeout + ROUND_TRIPS_MAX * task.observer.round_trip();
     match tokio::time::timeout(limit, action).await {
         Ok(done) => done.map_err(|error| context.failed(step, error)),
         Err(_) => Err(context.timed_out(step, limit)),

@@ -14,6 +14,8 @@ const AGREEMENT_S: f64 = 0.25;
 pub(super) struct Measurement {
     pub(super) fps: f32,
     pub(super) rate_bps: u64,
+    /// The rate of the sound, which `rate_bps` leaves out.
+    pub(super) sound_bps: u64,
     /// Long enough to plan with.
     pub(super) is_reliable: bool,
 }
@@ -24,10 +26,15 @@ pub(super) struct Meter {
     began: Option<(u64, i64)>,
     frames: u32,
     bytes: u64,
+    sound_bytes: u64,
     has_measured: bool,
 }
 
 impl Meter {
+    pub(super) fn add_sound(&mut self, bytes: usize) {
+        self.sound_bytes += bytes as u64;
+    }
+
     pub(super) fn add(&mut self, frame: &VideoFrame) -> Option<Measurement> {
         let now = (frame.arrival.boot_us, frame.pts_90k);
         let began = *self.began.insert(self.began.or(frame.key.then_some(now))?);
@@ -37,7 +44,13 @@ impl Meter {
             let stamped_s = now.1.saturating_sub(began.1) as f64 / f64::from(VIDEO_TIMESCALE);
             let seconds = if (stamped_s - arrived_s).abs() < AGREEMENT_S { stamped_s } else { arrived_s };
             let (fps, rate_bps) = (f64::from(self.frames) / seconds, self.bytes as f64 * 8.0 / seconds);
-            Measurement { fps: fps as f32, rate_bps: rate_bps as u64, is_reliable: self.has_measured }
+            let sound_bps = (self.sound_bytes as f64 * 8.0 / seconds) as u64;
+            Measurement {
+                fps: fps as f32,
+                rate_bps: rate_bps as u64,
+                sound_bps,
+                is_reliable: self.has_measured,
+            }
         });
         if measured.is_some() {
             *self = Self { began: Some(now), has_measured: true, ..Self::default() };

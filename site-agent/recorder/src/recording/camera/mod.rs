@@ -26,7 +26,9 @@ mod prepare;
 mod receive;
 mod run;
 mod sample;
+mod site_line;
 mod sound_watch;
+mod transit;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -64,6 +66,8 @@ pub use observer::StreamObserver;
 pub use prepare::{CameraUnavailable, DescribedSession, prepare, test_stream};
 pub use run::{run, run_reconfigurable};
 pub use sample::{StreamSample, sample};
+pub use site_line::{LineFault, LineState, SiteLine};
+pub use transit::StreamDelivery;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CameraEvent {
@@ -92,6 +96,8 @@ pub enum CameraEvent {
     FramesLost {
         detail: String,
     },
+    /// The site's line has cost a standby the time between the last frame and the next keyframe.
+    Skipped(LineFault),
     /// From now on the pictures count as another device's than the camera's, or no longer.
     Device {
         other: Option<OtherDevice>,
@@ -100,7 +106,7 @@ pub enum CameraEvent {
     },
     /// No frames until the next `Connected`. Sent again only if the reason changes.
     Down {
-        /// `CameraDown`, `CameraRefused`, `Unsupported` or `NotScheduled`.
+        /// `CameraDown`, `CameraRefused`, `Unsupported` or `NotScheduled`; `LostPackets` if the site's line is down.
         cause: GapCause,
         /// More specific than `cause`.
         problem: CameraFailureKind,

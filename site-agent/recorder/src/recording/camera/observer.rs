@@ -1,6 +1,7 @@
 //! Collects what the sessions of one stream show: its format and rate, lost frames, and the latest dialogues.
 
 use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use api::status::{
@@ -16,6 +17,8 @@ use wire::{StreamId, UnixMicros, clock};
 
 use super::losses::Losses;
 use super::meter::Measurement;
+use super::site_line::{LineState, SiteLine};
+use super::transit::StreamDelivery;
 use crate::source::rtsp::{MulticastSession, ReportTolerance, Transcript};
 use crate::source::stream::Stream;
 
@@ -35,6 +38,8 @@ pub(crate) enum Metadata {
 pub struct StreamObserver {
     observed: Mutex<Observed>,
     detectors: Detectors,
+    line: OnceLock<Arc<SiteLine>>,
+    pub(super) delivery: Mutex<StreamDelivery>,
     pub(super) report_tolerance: ReportTolerance,
 }
 
@@ -65,6 +70,33 @@ struct Observed {
 }
 
 impl StreamObserver {
+    /// Says that the stream comes over this line. Later calls change nothing.
+    pub fn set_line(&self, line: &Arc<SiteLine>) {
+        self.line.get_or_init(|| line.clone());
+    }
+
+    /// `None` for a camera in this machine's own building.
+    pub(crate) fn line(&self) -> Option<&Arc<SiteLine>> {
+        self.line.get()
+    }
+
+    pub(super) fn line_state(&self) -> Option<LineState> {
+        self.line().map(|line| line.state())
+    }
+
+    /// The round trip of the site's line, by which timeouts are prolonged.
+    pub(super) fn round_trip(&self) -> Duration {
+        self.line_state().map_or(Duration::ZERO, |line| line.round_trip)
+    }
+
+    pub fn delivery(&self) -> StreamDelivery {
+        *self.delivery.lock()
+    }
+
+    pub(super) fn add_skipped_frames(&self, frames: u64) {
+        self.observed.lock().losses.add_loss(clock::now(), LossCause::Network, frames);
+    }
+
     pub fn findings(&self) -> StreamFindings {
         let observed = self.observed.lock();
         let (decoded_us, decoded) = observed.decoded.clone().unzip();

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use api::status::{LossCause, StreamVideo};
 use media::nal::begins_picture;
-use media::{AudioTrack, VIDEO_TIMESCALE, VideoFrame, VideoTrack};
+use media::{ArrivalTime, AudioTrack, VIDEO_TIMESCALE, VideoFrame, VideoTrack};
 use tokio::sync::mpsc;
 use wire::clock;
 use wire::gateway::MacAddress;
@@ -17,6 +17,7 @@ use super::failure::{Failure, FailureContext, Step};
 use super::meter::Meter;
 use super::multicast::SendingRequest;
 use super::sound_watch::SoundWatch;
+use super::transit::{Received, Transit};
 use super::{CameraEvent, CameraSessionOptions, StreamEndpoint};
 use crate::onvif::KeyframeRequester;
 use crate::source::rtsp::{Item, Picture, RtspError, TrackKind};
@@ -25,7 +26,7 @@ use crate::source::stream::uses_tls;
 
 /// A camera that sends no video frame for this long is considered dead. TCP alone would notice only after minutes. The
 /// slowest time-lapse settings of common cameras send a frame every few seconds.
-const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for parameter sets. Cameras that send them only in band do so with each keyframe, which "smart"
 /// codecs delay by up to 20 s.
 const PARAMETERS_TIMEOUT: Duration = Duration::from_secs(25);
@@ -73,6 +74,7 @@ pub(super) async fn receive(
         unreadable_tracks: BTreeSet::new(),
         unreadable_packets: 0,
         meter: Meter::default(),
+        transit: Transit::default(),
         last_pts_90k: 0,
         last_stall: None,
         faults_noted: 0,
@@ -112,6 +114,7 @@ struct Receiver<'a> {
     /// Of the video since the last frame.
     unreadable_packets: u32,
     meter: Meter,
+    transit: Transit,
     last_pts_90k: i64,
     /// When sending an event last blocked for [`STALL_MIN`].
     last_stall: Option<Instant>,
@@ -125,6 +128,7 @@ struct Receiver<'a> {
 
 impl Receiver<'_> {
     async fn run(&mut self) -> Failure {
+        self.limit_window();
         loop {
             let deadline = self.last_frame + self.blocked + FRAME_TIMEOUT;
             // If the camera keeps sending audio, the timeout below never fires.
@@ -177,7 +181,9 @@ impl Receiver<'_> {
             Item::Sound(track) => {
                 self.next_audio = Some(track).filter(|track| self.audio.as_ref() != Some(track))
             }
-            Item::Audio(frame) => {
+            Item::Audio(mut frame) => {
+                frame.arrival = self.dated_back(frame.arrival);
+                self.meter.add_sound(frame.data.len());
                 self.sound.iter_mut().for_each(SoundWatch::add_frame);
                 if self.connected.is_some() && self.next_audio.is_none() {
                     self.send(CameraEvent::Audio(frame)).await;
@@ -206,13 +212,15 @@ impl Receiver<'_> {
         Ok(())
     }
 
-    async fn picture(&mut self, Picture { frame, lost_packets }: Picture) -> Result<(), Failure> {
+    async fn picture(&mut self, Picture { mut frame, lost_packets }: Picture) -> Result<(), Failure> {
         self.last_frame = clock::now();
         self.blocked = Duration::ZERO;
         let unreadable_packets = std::mem::take(&mut self.unreadable_packets);
         let lost = unreadable_packets > 0 || lost_packets > 0;
         let step_90k = frame.pts_90k.saturating_sub(std::mem::replace(&mut self.last_pts_90k, frame.pts_90k));
-        if lost && self.connected.is_some() {
+        let has_skipped = self.follow_line(&frame, lost_packets).await;
+        frame.arrival = self.dated_back(frame.arrival);
+        if lost && !has_skipped && self.connected.is_some() {
             self.frames_lost = true;
             let detail = match lost_packets {
                 0 => "a video packet could not be read".to_owned(),
@@ -262,13 +270,52 @@ impl Receiver<'_> {
         Ok(())
     }
 
+    /// Reports the frames that the site's line has cost before this one. Returns whether there are any.
+    async fn follow_line(&mut self, frame: &VideoFrame, lost_packets: u32) -> bool {
+        let observer = &self.task.observer;
+        let Some(line) = observer.line_state() else { return false };
+        let received = Received {
+            pts_90k: frame.pts_90k,
+            boot_us: frame.arrival.boot_us,
+            is_key: frame.key,
+            follows_lost_packets: lost_packets > 0,
+        };
+        let skip = self.transit.add(received, &line, &mut observer.delivery.lock());
+        self.limit_window();
+        let Some(skip) = skip.filter(|_| self.connected.is_some()) else { return false };
+        observer.add_skipped_frames(skip.frames);
+        self.frames_lost = true;
+        self.note_fault(skip.fault.detail());
+        self.send(match skip.is_gap {
+            true => CameraEvent::Skipped(skip.fault),
+            false => CameraEvent::FramesLost { detail: skip.fault.detail().to_owned() },
+        })
+        .await;
+        true
+    }
+
+    /// Makes a keyframe wait in the camera instead of the site's modem. A stream that is behind has no limit, so that a wrong rate
+    /// or round trip costs no frame.
+    fn limit_window(&mut self) {
+        let line = self.task.observer.line_state().filter(|_| !self.transit.is_behind());
+        self.playing.session.limit_window(line.and_then(|line| line.window_bytes(self.task.stream.rate_bps)));
+    }
+
+    fn dated_back(&self, arrival: ArrivalTime) -> ArrivalTime {
+        let waited = self.transit.waited();
+        ArrivalTime {
+            wall: arrival.wall - waited,
+            boot_us: arrival.boot_us.saturating_sub(waited.as_micros() as u64),
+        }
+    }
+
     fn measure(&mut self, frame: &VideoFrame) {
         let CameraSessionOptions { observer, stream, .. } = self.task;
         observer.add_frame(self.last_frame, frame.key);
         let Some(measured) = self.meter.add(frame) else { return };
         observer.set_measurement(measured);
         if let Some(memory) = stream.memory().filter(|_| measured.is_reliable) {
-            memory.note_rate(&stream.id, &stream.url, measured.rate_bps);
+            memory.note_rate(&stream.id, &stream.url, measured.rate_bps + measured.sound_bps);
         }
     }
 
@@ -276,7 +323,7 @@ impl Receiver<'_> {
         match lost_packets {
             0 => LossCause::Unreadable,
             _ if self.last_stall.is_some_and(|at| at.elapsed() < FRAME_TIMEOUT) => LossCause::Recorder,
-            _ if self.playing.session.uses_udp() => LossCause::Network,
+            _ if self.playing.session.uses_udp() || self.transit.is_behind() => LossCause::Network,
             _ => LossCause::Camera,
         }
     }

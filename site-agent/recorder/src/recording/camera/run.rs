@@ -12,12 +12,12 @@ use wire::proto::GapCause;
 
 use super::backoff::{CameraBackoff, HEALTHY_AFTER, RetryDelay};
 use super::comeback::Comeback;
-use super::connect::{Playing, connect, play};
+use super::connect::{Playing, ROUND_TRIPS_MAX, connect, play};
 use super::device::DeviceWatch;
 use super::failure::{Failure, FailureContext};
 use super::multicast::TransportChoice;
-use super::receive::{SessionEnd, receive, send_event};
-use super::{CameraEvent, CameraFailureKind, CameraSessionOptions, DescribedSession};
+use super::receive::{FRAME_TIMEOUT, SessionEnd, receive, send_event};
+use super::{CameraEvent, CameraFailureKind, CameraSessionOptions, DescribedSession, LineFault};
 use crate::onvif::KeyframeRequester;
 use crate::settings::Schedule;
 use crate::source::rtsp::Teardowns;
@@ -125,7 +125,8 @@ async fn keep_connected(
         let first = match prepared.take().and_then(DescribedSession::fresh) {
             // If the camera has closed this connection, a new one is opened.
             Some(session) => {
-                tokio::time::timeout(PREPARED_TIMEOUT, play(&task, &context, session, teardowns))
+                let limit = PREPARED_TIMEOUT + ROUND_TRIPS_MAX * task.observer.round_trip();
+                tokio::time::timeout(limit, play(&task, &context, session, teardowns))
                     .await
                     .ok()
                     .and_then(Result::ok)
@@ -159,7 +160,8 @@ async fn keep_connected(
             healthy_for: Duration::ZERO,
         });
         let is_accident = ended.failure != context.reconfigured();
-        let Failure { cause, problem, retry, detail, unconfirmed_certificate, of_multicast } = ended.failure;
+        let Failure { cause, problem, retry, detail, unconfirmed_certificate, of_multicast } =
+            blame_line(ended.failure, &task);
         task.observer.end_session(&detail, is_accident, unconfirmed_certificate);
         if ended.connected {
             reported = None;
@@ -189,6 +191,17 @@ async fn keep_connected(
             backoff = CameraBackoff::new(task.seed); // earlier failures were due to the old configuration
             comeback = Comeback::default();
         }
+    }
+}
+
+/// A camera isn't blamed for its silence if the whole site was silent meanwhile.
+fn blame_line(failure: Failure, task: &CameraSessionOptions) -> Failure {
+    let down_us = task.observer.line_state().and_then(|line| line.down_us);
+    let age = down_us.map(|us| Duration::from_micros(wire::clock::boot_us().saturating_sub(us)));
+    if failure.cause == GapCause::CameraDown && age.is_some_and(|age| age < FRAME_TIMEOUT) {
+        Failure { cause: GapCause::LostPackets, detail: LineFault::Down.detail().to_owned(), ..failure }
+    } else {
+        failure
     }
 }
 

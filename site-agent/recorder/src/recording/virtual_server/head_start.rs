@@ -10,7 +10,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use wire::StreamId;
 
 use super::session::{CameraEvents, CameraSession};
-use crate::recording::camera::{CameraEvent, CameraSessionOptions, arrival_now};
+use crate::recording::camera::{CameraEvent, CameraSessionOptions, StreamDelivery, arrival_now};
 
 /// 20 s at 13 Mbit/s. Beyond it, the stream is closed and its frames are dropped.
 const STREAM_BYTES_MAX: usize = 32 << 20;
@@ -63,6 +63,10 @@ impl HeadStart {
         self.received_bytes.load(Ordering::Relaxed)
     }
 
+    pub fn delivery(&self) -> StreamDelivery {
+        self.session.options.borrow().observer.delivery()
+    }
+
     pub(super) fn began(&self) -> ArrivalTime {
         self.began
     }
@@ -106,6 +110,7 @@ fn data_bytes(event: &CameraEvent) -> usize {
         CameraEvent::Metadata { body, .. } => body.len(),
         CameraEvent::Connected { .. }
         | CameraEvent::FramesLost { .. }
+        | CameraEvent::Skipped(_)
         | CameraEvent::Device { .. }
         | CameraEvent::Down { .. } => 0,
     }

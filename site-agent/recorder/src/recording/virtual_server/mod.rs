@@ -29,7 +29,7 @@ use media::{ArrivalTime, SegmenterConfig};
 use modules::{AnalysedStream, ModuleHost, RunContext, RunningModules};
 use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, SiteId, StreamId};
 
-use crate::recording::camera::{CameraSessionOptions, DescribedSession, arrival_now};
+use crate::recording::camera::{CameraSessionOptions, DescribedSession, SiteLine, arrival_now};
 use crate::settings::Camera;
 use crate::source::stream::Stream;
 
@@ -73,6 +73,7 @@ pub struct VirtualServer {
     /// Number of recorders started in this run.
     started: usize,
     is_standby: bool,
+    line: Option<Arc<SiteLine>>,
 }
 
 impl VirtualServer {
@@ -102,6 +103,12 @@ impl VirtualServer {
         Self::new(context, archive::random_origin_id(), true)
     }
 
+    /// For a standby that receives its cameras over the site's line.
+    #[must_use]
+    pub fn over_line(self, line: Arc<SiteLine>) -> Self {
+        Self { line: Some(line), ..self }
+    }
+
     /// Like [`Self::standby`], for the other machine of a pair.
     pub fn partner(context: VirtualServerContext) -> Self {
         Self::new(context, archive::random_origin_id().with_kind(OriginKind::Partner), true)
@@ -117,6 +124,7 @@ impl VirtualServer {
             recordings: BTreeMap::new(),
             numbers: BTreeMap::new(),
             started: 0,
+            line: None,
             is_standby,
         }
     }
@@ -194,6 +202,7 @@ impl VirtualServer {
         prepared: Option<DescribedSession>,
     ) -> (CameraSession, CameraEvents) {
         let observer = self.statuses.add(&stream.id).lock().observer.clone();
+        self.line.iter().for_each(|line| observer.set_line(line));
         CameraSession::start(
             CameraSessionOptions { observer, ..CameraSessionOptions::of(camera, stream) },
             prepared,

@@ -276,6 +276,11 @@ impl Recorder {
                 self.segmenter.frames_lost();
                 self.context.status.lock().holes += 1;
             }
+            CameraEvent::Skipped(fault) => {
+                self.finish_segment();
+                self.cause = (GapCause::LostPackets, fault.detail().to_owned());
+                self.context.status.lock().skips += 1;
+            }
             CameraEvent::Device { other, is_of_session } => {
                 self.segmenter.set_other_device(other.map(Into::into), is_of_session);
             }

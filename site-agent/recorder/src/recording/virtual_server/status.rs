@@ -39,6 +39,8 @@ pub struct StreamStatus {
     pub connects: u64,
     /// How often frames were lost between camera and recorder.
     pub holes: u64,
+    /// How often the site's line has left a gap within a session of a standby.
+    pub skips: u64,
     /// Frames that were placed by their arrival, because the camera's timestamps contradicted it.
     pub retimed_frames: u64,
     pub write_errors: u64,
@@ -94,6 +96,7 @@ impl Default for StreamStatus {
             segments: 0,
             connects: 0,
             holes: 0,
+            skips: 0,
             retimed_frames: 0,
             write_errors: 0,
             observer: Arc::default(),
@@ -120,6 +123,13 @@ impl StreamStatuses {
 
     pub fn get(&self, stream: &StreamId) -> Option<StreamStatus> {
         self.0.lock().get(stream).map(|status| status.lock().clone())
+    }
+
+    /// The streams of one camera that were recorded in this run.
+    pub(crate) fn of_camera(&self, camera: &str) -> Vec<(StreamId, StreamStatus)> {
+        let all = self.0.lock();
+        let own = all.iter().filter(|(stream, _)| stream.camera() == camera);
+        own.map(|(stream, status)| (stream.clone(), status.lock().clone())).collect()
     }
 
     pub fn snapshot(&self) -> BTreeMap<StreamId, StreamStatus> {

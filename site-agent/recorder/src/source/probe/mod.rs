@@ -103,6 +103,10 @@ impl Prober {
         answer
     }
 
+    pub(crate) fn is_connected(&self) -> bool {
+        self.connection.is_some()
+    }
+
     async fn ask(&mut self) -> std::io::Result<ProbeAnswer> {
         self.cseq = self.cseq.wrapping_add(1);
         if let Some(connection) = &mut self.connection {

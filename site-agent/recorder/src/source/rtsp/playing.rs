@@ -116,6 +116,11 @@ impl Playing {
         self.open.has_viewers = has_viewers;
     }
 
+    /// Limits the bytes that the camera has under way. It has no effect on UDP or in a tunnel.
+    pub(crate) fn limit_window(&mut self, bytes: Option<usize>) {
+        self.open.client().route.limit_window(bytes);
+    }
+
     pub(crate) fn transcript(&mut self) -> &Transcript {
         &self.open.client().route.transcript
     }

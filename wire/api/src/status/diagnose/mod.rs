@@ -265,6 +265,16 @@ fn protection(hub: &HubStatus) -> Vec<Problem> {
             problems.push(Problem::about(Kind::StandbyFails, name, what, ""));
         }
     }
+    for (name, camera) in &hub.standby_cameras {
+        let Some(loss) = camera.frame_loss else { continue };
+        let what = format!("camera {name} loses {} of its frames at its standby", loss.percent());
+        let why = match loss.cause {
+            super::LossCause::Network => "the site's line doesn't carry them all",
+            super::LossCause::Interruptions => "its session keeps breaking off; check the site's line",
+            cause => cause.description(),
+        };
+        problems.push(Problem::about(Kind::FramesLost, name, what, why));
+    }
     for (name, found) in &hub.standby_flaws {
         problems.extend(flaws(name, &format!("camera {name} at its standby"), found));
     }

@@ -70,6 +70,10 @@ impl Route {
         self.pace.set_batches(true);
     }
 
+    pub(super) fn limit_window(&self, bytes: Option<usize>) {
+        self.pace.set_window(bytes);
+    }
+
     pub(super) fn read_at_once(&self) {
         self.pace.set_batches(false);
     }

@@ -5,8 +5,9 @@
 
 use std::io::{self, ErrorKind, Write};
 use std::net::SocketAddr;
+use std::os::fd::AsRawFd;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
@@ -22,14 +23,24 @@ const TICK: Duration = Duration::from_millis(40);
 /// After this much in one tick the receive window may have been full, so the next reading comes sooner.
 const BURST_BYTES: usize = 48 << 10;
 const BURST_PAUSE: Duration = Duration::from_millis(4);
+/// The receive window after its limit was lifted, which is as much as Linux usually allows.
+const WINDOW_BYTES_MAX: usize = 4 << 20;
 
 /// Clones share it.
 #[derive(Clone, Default)]
-pub(super) struct Pace(Arc<AtomicBool>);
+pub(super) struct Pace {
+    batches: Arc<AtomicBool>,
+    /// 0 if the receive window has no limit.
+    window_bytes: Arc<AtomicUsize>,
+}
 
 impl Pace {
     pub(super) fn set_batches(&self, on: bool) {
-        self.0.store(on, Ordering::Relaxed);
+        self.batches.store(on, Ordering::Relaxed);
+    }
+
+    pub(super) fn set_window(&self, bytes: Option<usize>) {
+        self.window_bytes.store(bytes.unwrap_or(0), Ordering::Relaxed);
     }
 }
 
@@ -45,6 +56,7 @@ struct Connection {
     next_reading: Pin<Box<Sleep>>,
     is_drained: bool,
     batch_bytes: usize,
+    is_window_limited: bool,
 }
 
 pub(super) async fn connect(address: SocketAddr, pace: Pace) -> io::Result<Box<dyn ByteStream>> {
@@ -52,7 +64,14 @@ pub(super) async fn connect(address: SocketAddr, pace: Pace) -> io::Result<Box<d
     socket.set_nodelay(true)?;
     let (socket, next_reading) =
         (Some(Socket::Watched(socket)), Box::pin(tokio::time::sleep(Duration::ZERO)));
-    Ok(Box::new(Connection { socket, pace, next_reading, is_drained: false, batch_bytes: 0 }))
+    Ok(Box::new(Connection {
+        socket,
+        pace,
+        next_reading,
+        is_drained: false,
+        batch_bytes: 0,
+        is_window_limited: false,
+    }))
 }
 
 fn next_tick(now: Instant) -> Instant {
@@ -71,12 +90,43 @@ impl Connection {
         Ok(self.socket.insert(socket))
     }
 
+    /// Follows each reading, since that is when Linux widens the window.
+    fn limit_window(&mut self) {
+        let bytes = self.pace.window_bytes.load(Ordering::Relaxed);
+        let was_limited = std::mem::replace(&mut self.is_window_limited, bytes > 0);
+        if let Some(Socket::Polled(socket)) = &self.socket
+            && (was_limited || bytes > 0)
+            && let Err(error) = clamp_window(socket, if bytes > 0 { bytes } else { WINDOW_BYTES_MAX })
+        {
+            tracing::trace!(%error, "can't limit a camera's receive window");
+        }
+    }
+
     fn rest(&mut self) {
         let now = wire::clock::now();
         let next = if self.batch_bytes >= BURST_BYTES { now + BURST_PAUSE } else { next_tick(now) };
         self.next_reading.as_mut().reset(next.into());
         (self.is_drained, self.batch_bytes) = (true, 0);
     }
+}
+
+/// Sets the largest receive window. It is at least two packets, since a single one is acknowledged only after a delay.
+#[allow(unsafe_code)]
+fn clamp_window(socket: &std::net::TcpStream, bytes: usize) -> io::Result<()> {
+    let least = 2 * socket2::SockRef::from(socket).tcp_mss()? as usize;
+    let bytes = libc::c_int::try_from(bytes.max(least).min(WINDOW_BYTES_MAX)).map_err(io::Error::other)?;
+    let length = size_of_val(&bytes) as libc::socklen_t;
+    // SAFETY: the socket is open, and the call only reads `length` bytes of the integer.
+    let result = unsafe {
+        libc::setsockopt(
+            socket.as_raw_fd(),
+            libc::IPPROTO_TCP,
+            libc::TCP_WINDOW_CLAMP,
+            (&raw const bytes).cast(),
+            length,
+        )
+    };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 /// Without zeroing the buffer first, which would cost as much as the reading.
@@ -98,7 +148,7 @@ impl AsyncRead for Connection {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let is_polled = self.pace.0.load(Ordering::Relaxed);
+        let is_polled = self.pace.batches.load(Ordering::Relaxed);
         loop {
             if is_polled && self.is_drained {
                 ready!(self.next_reading.as_mut().poll(context));
@@ -113,6 +163,7 @@ impl AsyncRead for Connection {
                 Ok(count) => {
                     budget.made_progress();
                     self.batch_bytes += count;
+                    self.limit_window();
                     if buffer.remaining() > 0 {
                         self.rest();
                     }

@@ -4,11 +4,13 @@
 //! begins cameras one after the other by priority, within the site's uplink; begins none while the site's own
 //! recorder heartbeats, but those that this one could not get; and stops what the log no longer asks for.
 
+mod line;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::head_start::{HEARTBEAT_INTERVAL, HeadStart, Suspicion};
-use super::streams::{StreamRole, select_streams, stream_rate};
+use super::head_start::{HEARTBEAT_INTERVAL, HeadStart};
+use super::streams::{StreamRole, cheapest, select_streams, stream_rate};
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::control::spec::standby_uplink_budget;
 use crate::control::{
@@ -20,6 +22,7 @@ use crate::evidence::{CameraProbeResult, CameraProbeResults};
 use crate::ids::{CameraId, HostId, SiteId};
 use crate::mutant::{BugInjection, Mutant};
 use crate::time::BootInstant;
+pub use line::{LineDemand, OpenStream};
 
 /// Timing of a standby.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +73,9 @@ pub struct StandbyRunner {
     config: ConfigVersion,
     cameras: BTreeMap<CameraId, CameraSpec>,
     uplink: BitsPerSecond,
-    /// The load that is reserved for the site on this host. The standby never exceeds it.
+    /// What the line was found to carry. It replaces the budget that follows from the control log.
+    found_budget: Option<BitsPerSecond>,
+    /// The load that is reserved for the site on this host. The standby plans within it.
     reserved: RecordingLoad,
     /// Cameras that were released to the site or taken back while this host has authority.
     handed_over: BTreeMap<CameraId, CameraHandoverState>,
@@ -119,6 +124,7 @@ impl StandbyRunner {
             config: ConfigVersion::default(),
             cameras: BTreeMap::new(),
             uplink: BitsPerSecond(0),
+            found_budget: None,
             reserved: RecordingLoad::default(),
             handed_over: BTreeMap::new(),
             authority: None,
@@ -216,24 +222,14 @@ impl StandbyRunner {
             return self.head_start.give_up(now).then_some(StandbyAction::DropHeadStart);
         }
         let suspicion = self.head_start.suspicion(now, probes).filter(|_| self.may_start_ahead)?;
-        // A recorder that is only silent may still be sending, and a full line would delay its next heartbeat.
-        let mut room = match suspicion {
-            Suspicion::ConnectionClosed => u64::MAX,
-            Suspicion::Silence => {
-                let sent = self.cameras.values().map(|spec| spec.main_rate.0).fold(0, u64::saturating_add);
-                standby_uplink_budget(self.uplink).0.saturating_sub(sent)
-            }
-        };
         let mut cameras = BTreeMap::new();
-        for (camera, stream) in self.selection(&probes.cameras, None) {
+        for (camera, selected) in self.selection(&probes.cameras, None, self.head_start_budget(suspicion)) {
             let Some(spec) = self.cameras.get(&camera) else { continue };
             let has_session =
                 !spec.single_session && probes.cameras.get(&camera) == Some(&CameraProbeResult::Free);
-            let rate = stream_rate(spec, stream);
-            if has_session && rate <= room && !is_left_out(&camera, stream) {
-                room -= rate;
-                cameras.insert(camera, stream);
-            }
+            let stream =
+                [selected, cheapest(spec).0].into_iter().find(|stream| !is_left_out(&camera, *stream));
+            cameras.extend(stream.filter(|_| has_session).map(|stream| (camera, stream)));
         }
         (!cameras.is_empty()).then(|| {
             self.head_start.begin(now, cameras.clone(), false);
@@ -374,7 +370,8 @@ impl StandbyRunner {
         };
         let open = self.head_start.cameras().find(|(camera, _)| is_wanted(camera));
         let open = open.map(|(camera, stream)| (camera.clone(), stream));
-        let (camera, stream) = open.or_else(|| self.selection(answering, only).into_iter().next())?;
+        let (camera, stream) =
+            open.or_else(|| self.selection(answering, only, self.budget()).into_iter().next())?;
         Some(StandbyAction::Record { camera, stream })
     }
 
@@ -383,6 +380,7 @@ impl StandbyRunner {
         &self,
         answering: &BTreeMap<CameraId, CameraProbeResult>,
         only: Option<&BTreeSet<CameraId>>,
+        budget: BitsPerSecond,
     ) -> Vec<(CameraId, StreamRole)> {
         let recorded: BTreeMap<&CameraId, StreamRole> = self.recording().collect();
         let places =
@@ -398,8 +396,7 @@ impl StandbyRunner {
             .filter_map(|(camera, stream)| Some(stream_rate(self.cameras.get(*camera)?, *stream)));
         // Rates come from the site's configuration and may be arbitrarily high.
         let spent = rates.fold(0, u64::saturating_add);
-        let left =
-            BitsPerSecond(standby_uplink_budget(self.uplink).min(self.reserved.rate).0.saturating_sub(spent));
+        let left = BitsPerSecond(budget.0.saturating_sub(spent));
         select_streams(&wanted, answering, left).selected.into_iter().take(places).collect()
     }
 

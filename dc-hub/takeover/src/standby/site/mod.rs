@@ -1,5 +1,7 @@
 //! The task for one site: probes its cameras, follows the control log, and starts and stops recording.
 
+mod line;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +9,9 @@ use std::time::Duration;
 use cluster::peers::report_or_drop;
 use decide::authority::AuthorityState;
 use decide::control::{ControlState, SiteRecord};
-use decide::standby::{self, DisturbanceWatch, StandbyAction, StandbyReadiness, StreamTestOutcome};
+use decide::standby::{
+    self, DisturbanceWatch, StandbyAction, StandbyReadiness, StreamRole, StreamTestOutcome,
+};
 use decide::{BootInstant, CameraId, Epoch, SiteId};
 use recorder::recording::virtual_server::StopReason;
 use recorder::settings::{StandbyConfig, Tier};
@@ -21,7 +25,6 @@ use super::recorders::Recorders;
 use super::routes::SiteRoutes;
 use super::uplink_governor::UplinkGovernor;
 use super::{AheadStreams, RecorderSigns, Shared, boot};
-use crate::gateways::GatewayLink;
 
 /// The interval of reports and heartbeats.
 const TICK: Duration = Duration::from_millis(500);
@@ -58,7 +61,9 @@ pub(super) async fn run(
         accepted: None,
         known_epoch: Epoch::default(),
         failed: BTreeMap::new(),
-        uplinks: BTreeMap::new(),
+        governor: UplinkGovernor::default(),
+        delivered_video: Duration::ZERO,
+        stalled: Vec::new(),
         last_heartbeat: None,
         is_closed: false,
         is_at_rest: false,
@@ -124,8 +129,11 @@ struct Task {
     known_epoch: Epoch,
     /// Cameras that could not be begun, and when to try again.
     failed: BTreeMap<CameraId, BootInstant>,
-    /// By gateway.
-    uplinks: BTreeMap<String, UplinkGovernor>,
+    governor: UplinkGovernor,
+    /// How much video the open streams had delivered at the last review.
+    delivered_video: Duration,
+    /// The cameras of which the site's recorder reports nothing new.
+    stalled: Vec<CameraId>,
     last_heartbeat: Option<BootInstant>,
     /// A connection of the recorder was closed since then.
     is_closed: bool,
@@ -147,7 +155,9 @@ impl Task {
             || now.since(self.changed_at) < CALM_REVIEW_INTERVAL
             || now.since(self.reviewed_at) >= CALM_REVIEW_INTERVAL;
         if is_due {
-            self.review_routes(links).await;
+            self.routes.handle_progress(&self.recorders.frames());
+            self.follow_routes();
+            self.fit_line(state, &links).await;
         }
         self.modules.review();
         if let Some(report) = self.routes.report() {
@@ -195,6 +205,7 @@ impl Task {
                 self.shared.options.head_starts.note_disturbed(camera);
             }
         }
+        self.stalled = signs.stalled;
         self.is_closed = signs.closed_at.is_some();
         if self.is_closed {
             self.runner.handle_connection_closed();
@@ -225,7 +236,7 @@ impl Task {
         if !is_calm {
             self.changed_at = now;
         }
-        let due = self.routes.set_calm(is_calm).into_iter().chain(overdue).min();
+        let due = self.routes.set_calm(is_calm, &self.stalled).into_iter().chain(overdue).min();
         due.map_or(TICK, |due| due.since(now))
     }
 
@@ -253,7 +264,8 @@ impl Task {
         }
         let Some(probes) = self.routes.report() else { return };
         let is_left_out = |camera: &CameraId, stream| {
-            self.routes.trial_outcome(camera, stream) == Some(StreamTestOutcome::NoSession)
+            let trials = [StreamRole::Main, stream].map(|tried| self.routes.trial_outcome(camera, tried));
+            trials.contains(&Some(StreamTestOutcome::NoSession))
                 || self
                     .accepted
                     .as_ref()
@@ -338,35 +350,6 @@ impl Task {
         }
     }
 
-    async fn review_routes(&mut self, links: Vec<Arc<GatewayLink>>) {
-        self.routes.handle_progress(&self.recorders.frames());
-        self.follow_routes();
-        if !self.recorders.is_recording() {
-            return self.uplinks.clear();
-        }
-        for link in links {
-            self.adapt_to_uplink(&link).await;
-        }
-    }
-
-    async fn adapt_to_uplink(&mut self, link: &GatewayLink) {
-        let gateway = link.certificate.name.as_str();
-        let due = self.uplinks.entry(gateway.to_owned()).or_default().update(boot(), link.is_uplink_full());
-        let (Some(adjustment), Some(accepted)) = (due, &self.accepted) else { return };
-        let uses_uplink = |camera: &CameraId| self.routes.gateway_of(camera) == Some(gateway);
-        for camera in self.recorders.cameras_to_adjust(accepted, adjustment, uses_uplink) {
-            tracing::info!(
-                %camera, gateway, ?adjustment,
-                "standby is switching between the camera's main stream and substream to fit the gateway's \
-                 available bandwidth"
-            );
-            if let Err(error) = self.recorders.adjust(accepted, &camera, adjustment).await {
-                tracing::error!(%camera, %error, "standby can't record");
-                self.failed.insert(camera, boot() + RETRY_INTERVAL);
-            }
-        }
-    }
-
     /// Carries out all actions that are due.
     async fn run_actions(&mut self) {
         let now = boot();
@@ -387,12 +370,7 @@ impl Task {
         }
     }
 
-    async fn record(
-        &mut self,
-        accepted: Option<Arc<StandbyConfig>>,
-        camera: CameraId,
-        stream: standby::StreamRole,
-    ) {
+    async fn record(&mut self, accepted: Option<Arc<StandbyConfig>>, camera: CameraId, stream: StreamRole) {
         let begun = match &accepted {
             Some(accepted) => self.recorders.record(accepted, &camera, stream).await,
             None => Err(super::recorders::BeginError::Unknown),
@@ -435,17 +413,19 @@ impl Task {
         let is_hot = self.accepted.as_ref().is_some_and(|accepted| accepted.tier == Tier::Hot);
         let stands_in = !is_hot || self.runner.authority().is_some();
         self.recorders.set_stands_in(|camera| stands_in || site.assisted.contains(camera));
-        let mut protection = self.routes.protection(site);
+        let mut protection = self.routes.protection(site, self.budget(site));
         for (camera, known) in &mut protection {
             let found = self.recorders.findings(camera);
             (known.detectors, known.flaws) = (found.detectors, found.flaws);
+            known.frame_loss = found.frame_loss;
             known.failure = known.failure.take().or_else(|| self.recorders.failure(camera));
             known.modules = Some(self.modules.protection(camera.local()));
         }
         if let Some(beat) = self.recorders.heartbeat(self.known_epoch, self.runner.applied_index()) {
+            let streams = BTreeMap::from_iter(self.runner.recording());
             for report in beat.cameras.iter().filter(|report| report.is_recorded()) {
                 let Some(known) = protection.get_mut(&report.camera) else { continue };
-                known.protection = match self.recorders.is_reduced(&report.camera) {
+                known.protection = match streams.get(&report.camera) == Some(&StreamRole::Sub) {
                     true => StandbyReadiness::SubStreamOnly,
                     false => StandbyReadiness::Recorded,
                 };

@@ -1,0 +1,60 @@
+//! A standby on a direct route keeps within the site's line, and a drill needs none of the site's footage.
+
+use std::process::Command;
+
+use anyhow::{Context, ensure};
+use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, play, site};
+use testbed::rig::{CameraPlan, wait_until};
+use wire::ReplicationMode;
+use wire::clock::wall;
+
+#[test]
+#[ignore = "long: a takeover of a minute; ops/test.sh --long"]
+fn a_takeover_by_route_follows_a_line_that_shrinks_and_grows() {
+    let cameras = vec![
+        CameraPlan::new("door-1", "size=160x90,kbit=60"),
+        CameraPlan::new("till-1", "size=640x360,kbit=3000"),
+    ];
+    play(&[site("shop-1", cameras)], &STANDBY, |scene| {
+        // The first camera's picture serves as the sub stream of the second.
+        let config = &scene.rig.sites[0].config;
+        let text = std::fs::read_to_string(config)?;
+        let url =
+            text.lines().find(|line| line.starts_with("url") && line.contains("door-1")).context("a URL")?;
+        std::fs::write(config, format!("{text}\n[[camera.stream]]\nname = \"sub\"\n{url}\n"))?;
+        scene.rig.start()?;
+        scene.await_protected(0)?;
+        scene.await_recorded(Side::Hub, 0, wall(), 2.0)?;
+        scene.rig.kill_agent(0)?;
+        for (rate, expected) in
+            [("100mbit", "Recorded"), ("500kbit", "SubStreamOnly"), ("100mbit", "Recorded")]
+        {
+            set_line(scene, rate)?;
+            wait_until(&format!("the till is {expected} at {rate}"), 2 * PATIENCE, || {
+                Ok(scene.why(0)?["protection"]["shop-1/till-1"] == expected)
+            })?;
+            scene.await_recorded(Side::Hub, 0, wall(), 3.0)?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn a_shadow_drill_counts_the_frames_of_a_stream_that_stays_at_the_site() {
+    let camera = CameraPlan { replicate: ReplicationMode::OnDemand, ..camera("till-1") };
+    play(&[site("shop-1", vec![camera])], &STANDBY, |scene| {
+        scene.start()?;
+        scene.await_protected(0)?;
+        let drill = scene.holdfast(Side::Hub, 0, &["drill", "shop-1", "--shadow", "--for", "15s"])?;
+        ensure!(drill["ok"] == true && drill["frames_compared"].as_u64() > Some(0), "{drill:#}");
+        ensure!(drill.to_string().contains("counted instead of compared"), "{drill:#}");
+        Ok(())
+    });
+}
+
+fn set_line(scene: &Scene, rate: &str) -> anyhow::Result<()> {
+    let namespace = &scene.rig.sites[0].cable.namespace;
+    let words = format!("-n {namespace} qdisc replace dev wan root tbf rate {rate} burst 16kb latency 300ms");
+    ensure!(Command::new("tc").args(words.split(' ')).status()?.success(), "tc {words}");
+    Ok(())
+}
