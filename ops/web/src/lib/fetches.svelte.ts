@@ -29,7 +29,7 @@ export const fetchAt = ({ site, camera }: Camera, at: number) =>
 
 /** Footage can be played before it is in the object store, which `done` waits for. */
 const isOver = ({ done, pending, left }: Fetch) => done || (!pending && !left.segments);
-const progressOf = ({ id }: Fetch) => ok(api.GET('/fetches/{id}', { params: { path: { id } } }));
+const progressOf = ({ id }: Fetch) => ok(api.GET('/fetches/{id}', { params: { path: { id: String(id) } } }));
 
 /** Follows fetches until their footage is at the hub. */
 export class FetchWatch extends Resource<Fetch[]> {

@@ -13,7 +13,11 @@
 
   let { job, cameras }: { job: Schemas['Job']; cameras: Schemas['Camera'][] } = $props();
 
-  const parts = new Resource(() => Promise.all(job.files.filter((file) => file.stand_in).map(lookUp)));
+  const parts = new Resource(() => Promise.all(job.files.filter((file) => file.stand_in).map(lookUp)), {
+    // The site may not have reported the end of the range yet.
+    everyMs: 5000,
+    until: (all) => all.every(({ spans }) => spans.every(({ state }) => state !== 'unknown')),
+  });
   // A case fetches its footage by itself, also for somebody who may not ask for a fetch.
   const atSite = $derived(
     (parts.value ?? []).flatMap(({ camera, range, spans }) => {
@@ -55,7 +59,7 @@
   });
 </script>
 
-<div class="row full-quality">
+<div class="row">
   <p>
     <b>{t.exports.lowerQuality}</b>
     {#if parts.value && cameras.length}{atSite.length || hasArrived ? t.exports.again : t.exports.noFullQuality}{/if}
