@@ -147,7 +147,7 @@
   {/if}
   <figcaption>
     <span>{nameOf(camera)}</span>
-    {#if moment.standIn}<span class="far">{t.player.lowerQuality(moment.standIn)}</span>{/if}
+    {#if moment.standIn}<span class="far">{big ? t.player.lowerQuality(moment.standIn) : moment.standIn}</span>{/if}
     {#if h264}<span class="far">{stills ? t.timeline.stills : t.live.fallbacks.transcoded}</span>
     {:else if !moment.standIn && stream && stream !== streams[0]}<span class="far">
         {t.timeline.otherStream(stream)}
