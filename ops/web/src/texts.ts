@@ -341,7 +341,8 @@ export const t = {
     failBack: 'Hand back to the site',
     line: 'Line',
     acceptLine: 'Accept this line',
-    acceptLineText: 'What doesn’t fit stays only at the site. Once you accept that, it is no problem until it gets worse.',
+    acceptLineText:
+      'What doesn’t fit stays only at the site. Once you accept that, it is no problem until it gets worse.',
     failBackNow: 'Hand back now',
     failOver: 'Fail over',
     failOverNow: 'Fail over now',

@@ -27,7 +27,13 @@ export interface SettingsForm extends Record<SingleKey, string> {
 
 export const KEYS = Object.keys(t.settings.names) as Key[];
 
-export function toForm({ site = {}, hub_keep_days_max, hub_keep_gb_max, priority, uplink_mbit }: Settings): SettingsForm {
+export function toForm({
+  site = {},
+  hub_keep_days_max,
+  hub_keep_gb_max,
+  priority,
+  uplink_mbit,
+}: Settings): SettingsForm {
   const text = (value?: string | number | null) => String(value ?? '');
   return {
     time_zone: text(site.time_zone),
