@@ -152,8 +152,8 @@
 
   <div class={{ split: session.isHub }}>
     <div class="parts">
-      <SiteCameras {site} why={why.value} />
       {#if !isCopy && isTechnical}<Line {site} why={why.value} onchange={why.reload} />{/if}
+      <SiteCameras {site} why={why.value} />
       {#if why.value && isTechnical}<Gateways {site} why={why.value} onchange={why.reload} />{/if}
       {#if session.isHub && isTechnical}{#key site}<SitePairs {site} />{/key}{/if}
       {#if troubles.length}
