@@ -48,7 +48,8 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
     if new.policy.domain == new.hub.name {
         new.policy.domain.clone_from(&running.policy.domain); // follows from hub.name
     }
-    let restart = service::keep_running_values!(running, new, {
+    let differs_in_uplink = new.policy.uplink_bps != running.policy.uplink_bps;
+    let mut restart = service::keep_running_values!(running, new, {
         "hub.name": hub.name,
         "hub.listen": hub.listen,
         "hub.network_threads": hub.threads,
@@ -74,11 +75,19 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
         "standby.rate_mbit_max": policy.rate_bps_max,
         "standby.sites_at_once": policy.sites_at_once,
         "standby.domain": policy.domain,
-        "standby.uplink_mbit": policy.is_uplink_stated.then_some(policy.uplink_bps),
+        "standby.uplink_mbit": policy.uplink_bps,
         "failback": policy.failback,
         "failback.active_min_s": failback_active_min,
         "compatibility.release": release,
     });
+    if !differs_in_uplink {
+        restart.keep_running_value(
+            "standby.uplink_mbit",
+            &running.policy.is_uplink_stated,
+            &mut new.policy.is_uplink_stated,
+        );
+    }
+    new.policy.is_uplink_stated = running.policy.is_uplink_stated;
     new.store.clone_from(&running.store); // open buckets share its access key
     new.limits.memory_bytes = running.limits.memory_bytes; // follows from sites_max
     new.policy.streams_per_site_max = running.policy.streams_per_site_max; // follows from streams_max
