@@ -1,6 +1,7 @@
 //! Sends live video: parts as they are recorded, over one stream per ledger.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context;
 use archive::ArchiveEvent;
@@ -15,6 +16,9 @@ use super::context::{SenderContext, live_part_frame, priority};
 use crate::line::{self, Rank};
 use crate::live_events::{LiveEvents, load_from_beginning};
 use crate::settings::TrafficClass;
+
+/// How long a part may wait whose stream doesn't fit the line any more.
+const DISPLACED_AGE_MAX: Duration = Duration::from_secs(3);
 
 /// Passes recorded parts and commits to the session.
 pub(crate) async fn watch_archive(
@@ -188,7 +192,7 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
             let summary = shared.lag().summary();
             shared.source.status.update(|state| [state.live_lag_ms, state.live_lag_since_start_ms] = summary);
         }
-        let Some(part) = part.filter(|_| !is_held_back) else {
+        let Some(part) = part.filter(|part| !is_held_back && !has_lost_its_place(&shared, part)) else {
             shared.session.lock().on_live_send_failed(&ledger, &next);
             continue;
         };
@@ -209,4 +213,13 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
             state.live_bytes += part.data.len() as u64;
         });
     }
+}
+
+/// Whether to leave a part to the backlog, which finishes segments one after the other and shows no viewer a stale picture.
+fn has_lost_its_place(shared: &SenderContext, part: &LivePart) -> bool {
+    if wire::clock::since(part.since) < DISPLACED_AGE_MAX || shared.shaper.is_stopped(TrafficClass::Backlog) {
+        return false;
+    }
+    let line = shared.line();
+    line.is_thin() && line.rank(&part.ledger) == Rank::Other
 }
