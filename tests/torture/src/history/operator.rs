@@ -95,6 +95,7 @@ impl<N: Lines> Player<N> {
                 self.sites[site].events.insert(text, now());
             }
             Operation::AcceptLine { site } => {
+                self.past.accepted_lines.insert(site);
                 drop(node.holdfast(&format!("site accept-line {}", name(site)))?)
             }
             Operation::Drill { site } => {

@@ -35,7 +35,7 @@ impl Fault {
             24..28 => (!layout.pair_and_gateway && one != other).then_some(Self::OneWayCut(one, other)),
             28..32 => Some(Self::WrongClock { node, days: *[-40, 40, 365].choose(chance)? }),
             // A longer jump would end the gateway's certificate, and one back would come before every certificate.
-            32..34 => Some(Self::ClocksJump { days: 40 }),
+            32..34 | 52..54 => Some(Self::ClocksJump { days: 40 }),
             34..37 => Some(Self::HungDisk { site }),
             37..40 => Some(Self::ReadOnlyDisk { site }),
             40..44 => Some(Self::BootWithWrongClock { site, hours: *BOOT_ERRORS_H.choose(chance)? }),
@@ -144,6 +144,11 @@ impl Draft {
         let for_s = chance.random_range(lengths_s).min(self.seconds - at_s);
         self.lasting.push((fault, at_s + for_s));
         self.steps.push(Step { at_s, what: What::Break { fault, for_s } });
+        if let Fault::ThinLine { site, .. } = fault
+            && chance.random_bool(0.3)
+        {
+            self.add(at_s + for_s / 2, Operation::AcceptLine { site }, chance);
+        }
         if let Some(site) = fault.slowed_site()
             && self.lasting.len() < FAULTS_AT_ONCE_MAX
             && chance.random_bool(0.7)
