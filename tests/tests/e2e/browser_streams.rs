@@ -15,11 +15,11 @@ use super::other_streams::shop_with_sub_stream;
 fn the_best_stream_is_shown_and_the_full_quality_fetched_while_one_of_three_nodes_is_dead()
 -> anyhow::Result<()> {
     let mut cluster = shop_with_sub_stream()?;
-    // A takeover has room only for the sub stream.
+    // The main stream makes about 0.5 Mbit/s, so a takeover has room only for the sub stream.
     for hub in &cluster.hubs {
         hub.change(|config| {
             let others = Vec::from_iter(config.lines().filter(|line| !line.starts_with("uplink_mbit")));
-            others.join("\n").replace("\n[standby]\n", "\n[standby]\nuplink_mbit = 1\n")
+            others.join("\n").replace("\n[standby]\n", "\n[standby]\nuplink_mbit = 0.4\n")
         })?;
     }
     watch(&cluster).inspect_err(|_| cluster.keep_files())

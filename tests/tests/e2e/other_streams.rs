@@ -4,6 +4,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use api::footage::rfc3339;
 use holdfast_tests::cluster::{CAMERA, Cluster, play_in};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
@@ -35,7 +36,7 @@ fn what_only_the_sub_stream_has_is_named_and_exported_on_request() -> anyhow::Re
         let [_, dead, node] = maker_first(cluster)?;
         dead.kill()?;
         let (from, to) = eventually("the hub knows of both streams", PATIENCE, || recent_range(node))?;
-        let range = format!("--from {} --to {}", from.0, to.0);
+        let range = format!("--from {} --to {}", rfc3339(from), rfc3339(to));
         let file = cluster.dir().join("export.mp4");
         let export = format!("export {CAMERA} {range} --force -o {}", file.display());
         let (succeeded, said) = run(node, &export)?;
@@ -50,7 +51,7 @@ fn what_only_the_sub_stream_has_is_named_and_exported_on_request() -> anyhow::Re
         ensure!(node.download(&still).is_err(), "another stream was shown unasked");
         node.download(&format!("{still}&other_streams=1"))?;
 
-        node.holdfast(&format!("fetch {CAMERA} --from {} --to +1s", from.0))?;
+        node.holdfast(&format!("fetch {CAMERA} --from {} --to +1s", rfc3339(from)))?;
         let (succeeded, said) = run(node, &export)?;
         ensure!(succeeded && said.contains("--stream sub"), "{said}");
 
