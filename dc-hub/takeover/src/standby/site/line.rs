@@ -24,7 +24,7 @@ impl Task {
 
     fn review_line(&mut self, state: &ControlState, links: &[Arc<GatewayLink>]) {
         let Some(site) = state.site(&self.site) else { return };
-        let stated = (self.shared.options.configured_uplink)();
+        let stated = state.fleet().uplink(&self.site).unwrap_or_else(&*self.shared.options.configured_uplink);
         let now = boot();
         let demand = self.runner.demand(self.routes.answering());
         let deliveries = self.recorders.deliveries();

@@ -314,10 +314,13 @@ impl Recorder {
             GapCause::NotScheduled => RecordingState::NotScheduled,
             _ => RecordingState::Down,
         };
-        // A gap gets its last cause, but the hours must neither hide a failure nor count as one.
+        // A gap gets its last cause, but the hours must neither hide a failure nor count as one. The same holds for
+        // the site's line and a failure of the camera.
         let before = self.context.status.lock().state;
         let has_failed = matches!(before, RecordingState::Down | RecordingState::Refused);
-        if before == RecordingState::NotScheduled || (has_failed && state == RecordingState::NotScheduled) {
+        let shifts_blame = (self.cause.0 == GapCause::LostPackets) != (cause == GapCause::LostPackets);
+        let ends_failure = has_failed && (state == RecordingState::NotScheduled || shifts_blame);
+        if before == RecordingState::NotScheduled || ends_failure {
             let now = arrival_now();
             self.follow_clock(now);
             self.enter_gap(now.wall);
