@@ -14,6 +14,9 @@ pub(super) fn describe(lines: &BTreeMap<String, SiteLine>, colours: bool) -> Str
     let mut table = Table::with_heading(&["SITE", "LINE"]);
     for (site, line) in lines {
         table.row([cell(site), cell(&line.description)]);
+        if line.needs_attention {
+            table.row([cell(""), cell(format!("to accept this: `holdfast site accept-line {site}`"))]);
+        }
     }
     format!("\n{}", table.render(colours))
 }

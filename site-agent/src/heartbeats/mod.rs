@@ -478,7 +478,7 @@ impl HeartbeatSender {
     /// Judges the site's line by what the hub has said about it.
     pub(crate) fn judge_line(&self, load: LineLoad) -> SiteLine {
         let roster = self.roster.borrow();
-        let is_shared = roster.away || roster.drill.is_some();
+        let is_shared = roster.is_line_shared(wire::clock::now());
         let accepted = roster.accepted_line.map(Into::into);
         SiteLine { load: Some(load), is_shared, accepted, ..SiteLine::default() }.judged()
     }

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
@@ -21,6 +22,8 @@ const VOTERS_MAX: usize = wire::limits::NODES.max;
 const REVOKED_MAX: usize = 256;
 /// More sites than a machine records for.
 const HOSTING_MAX: usize = 64;
+/// For this long after a standby has used the line, the measurement may still show only what the standby has left of it.
+const SHARED_FOR: Duration = Duration::from_secs(60);
 
 /// The latest information from the hub.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -48,6 +51,8 @@ pub(super) struct Roster {
     pub(super) hosting: Vec<proto::Hosting>,
     /// How thin an operator has accepted the site's line to be.
     pub(super) accepted_line: Option<proto::LineShortfall>,
+    /// When the last takeover or drill ended.
+    standby_ended_at: Option<Instant>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,6 +91,7 @@ impl Roster {
             return Err(format!("it has more than {REVOKED_MAX} revoked nodes"));
         }
         let owner = Some(announced.owner).filter(|owner| !owner.is_empty());
+        let has_ended = (self.away || self.drill.is_some()) && !announced.away && announced.drill.is_none();
         let new = Self {
             revision: announced.revision,
             voters,
@@ -96,6 +102,7 @@ impl Roster {
             recorded: announced.recorded.into_iter().collect(),
             drill: announced.drill,
             accepted_line: announced.accepted_line,
+            standby_ended_at: has_ended.then(wire::clock::now).or(self.standby_ended_at),
             revoked,
             revoked_issuers,
             hosting: announced.hosting.into_iter().take(HOSTING_MAX).collect(),
@@ -103,6 +110,11 @@ impl Roster {
         let changed = new != *self;
         *self = new;
         Ok(changed)
+    }
+
+    /// Whether a standby's traffic may show in the measurement of the site's line.
+    pub(super) fn is_line_shared(&self, now: Instant) -> bool {
+        self.away || self.drill.is_some() || self.standby_ended_at.is_some_and(|at| now < at + SHARED_FOR)
     }
 
     /// Whether a site that records `cameras` can stop without losing footage that a standby would record.
@@ -204,6 +216,16 @@ mod tests {
             covered: true,
             ..Default::default()
         }
+    }
+
+    #[test]
+    fn the_line_counts_as_shared_for_a_while_after_a_failback() {
+        let mut roster = Roster::default();
+        roster.apply_standing(proto::Standing { away: true, ..announced(1, &["hub-1"]) }, true).unwrap();
+        let before = wire::clock::now();
+        roster.apply_standing(announced(2, &["hub-1"]), true).unwrap();
+        assert!(roster.is_line_shared(before));
+        assert!(!roster.is_line_shared(wire::clock::now() + SHARED_FOR));
     }
 
     #[test]

@@ -50,11 +50,11 @@ fn a_thin_line_is_one_problem_until_it_is_accepted_and_again_when_it_gets_worse(
     let cameras =
         [CAMERA, "till-2", "till-3"].map(|id| CameraPlan::new(id, "size=640x360,fps=10,gop=10,kbit=1000"));
     let cluster = Cluster::with_cameras(Layout { hubs: 3, sites: 1, ..Layout::default() }, &cameras).unwrap();
-    set_line(&cluster.sites[0], 2000).unwrap();
     play_in(cluster, |cluster| {
         let at = cluster.vault_node(0)?;
         let [keeper, other, dead] = [0, 1, 2].map(|next| &cluster.hubs[(at + next) % 3]);
         let site = &cluster.sites[0];
+        set_line(site, 2000)?;
         await_problems_of_site(&[keeper, other, dead, site], &["line_too_thin"])?;
         dead.kill()?;
         eventually("the cameras' rates are measured", 3 * PATIENCE, || {

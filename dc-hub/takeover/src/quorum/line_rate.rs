@@ -16,7 +16,7 @@ const RATE_BPS_MIN: u64 = 100_000;
 /// log busy.
 const RISE_AFTER: Duration = Duration::from_secs(20);
 /// For this long after a standby has used the line, a site's measurement may still show only what the standby has left of it.
-const SHARED_FOR: Duration = Duration::from_secs(60);
+pub(super) const SHARED_FOR: Duration = Duration::from_secs(60);
 /// More than this many times a site's main streams is of no use, even while both the site and its standby send them.
 const USEFUL_FACTOR: u64 = 3;
 

@@ -6,6 +6,7 @@ use decide::control::{ControlCommand, ControlState, SiteRecord};
 use decide::evidence::CameraProbeResult;
 use decide::standby::{StandbyReadiness, StreamRole, UnprotectedReason, select_streams};
 
+use super::line_rate::SHARED_FOR;
 use super::site_requests::Rejection;
 use super::{Quorum, StandbyProtection};
 
@@ -26,7 +27,7 @@ impl Quorum {
             stated_bps: state.fleet().uplink(name).map(|rate| rate.0),
             load,
             takeover: Some(takeover_fit(site, &self.standby_cameras())),
-            is_shared: site.standby_records_for_now(),
+            is_shared: site.standby_records_for_now() || was_just_shared(site, wire::clock::wall()),
             accepted: site.accepted_line,
             ..SiteLine::default()
         };
@@ -51,6 +52,14 @@ impl Quorum {
         );
         Ok((ControlCommand::AcceptLine { site: site.clone(), shortfall: Some(shortfall) }, says))
     }
+}
+
+/// Whether a takeover or a drill has ended so recently that the site's measurement may still show it.
+fn was_just_shared(site: &SiteRecord, now: wire::UnixMicros) -> bool {
+    let drills =
+        site.last_drills.values().filter_map(|drill| Some(drill.begun + drill.order.as_ref()?.length));
+    let decided = site.last_decision.as_ref().map(|decision| decision.decided_at);
+    drills.chain(decided).any(|end| end - SHARED_FOR < now && now < end + SHARED_FOR)
 }
 
 /// Counts cameras by what their standby reports. That leaves open the stream of a camera which it couldn't try.
