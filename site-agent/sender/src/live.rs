@@ -19,6 +19,8 @@ use crate::settings::TrafficClass;
 
 /// How long a part may wait whose stream doesn't fit the line any more.
 const DISPLACED_AGE_MAX: Duration = Duration::from_secs(3);
+/// A ledger without a live part for this long gives up its QUIC stream, since a connection has only a few hundred.
+const IDLE_MAX: Duration = Duration::from_secs(30);
 
 /// Passes recorded parts and commits to the session.
 pub(crate) async fn watch_archive(
@@ -170,7 +172,7 @@ pub(crate) async fn run_senders(
 
 async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()> {
     let Some(queue) = shared.queues.lock().get(&ledger).cloned() else { return Ok(()) };
-    let mut stream = shared.open_data_stream(priority::LIVE).await?;
+    let mut open: Option<quinn::SendStream> = None;
     loop {
         let next = {
             let mut session = shared.session.lock();
@@ -182,7 +184,9 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
             next
         };
         let Some(next) = next else {
-            queue.ready.notified().await;
+            if tokio::time::timeout(IDLE_MAX, queue.ready.notified()).await.is_err() {
+                open = None; // dropping a stream finishes it
+            }
             continue;
         };
         let part = queue.take((next.segment, next.part));
@@ -205,9 +209,13 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
             Rank::Chosen => priority::LIVE_CHOSEN,
             Rank::Other => priority::LIVE,
         };
+        let stream = match &mut open {
+            Some(stream) => stream,
+            None => open.insert(shared.open_data_stream(priority).await?),
+        };
         stream.set_priority(priority).context("set priority")?;
         let pieces = live_part_frame(&part).context("encode live part")?.into();
-        shared.shaper.write(&mut stream, TrafficClass::Live, pieces).await.context("send live part")?;
+        shared.shaper.write(stream, TrafficClass::Live, pieces).await.context("send live part")?;
         shared.source.status.update(|state| {
             state.live_parts += 1;
             state.live_bytes += part.data.len() as u64;
