@@ -98,6 +98,10 @@ impl Recorders {
         self.cameras.values().any(|recorded| recorded.on)
     }
 
+    pub(super) fn has_head_start(&self) -> bool {
+        !self.head_starts.is_empty()
+    }
+
     pub(super) fn recorded_cameras(&self) -> impl Iterator<Item = &str> {
         self.cameras.iter().filter(|(_, recorded)| recorded.on).map(|(id, _)| id.local())
     }

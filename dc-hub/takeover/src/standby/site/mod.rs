@@ -152,6 +152,7 @@ impl Task {
         self.routes.set_gateways(&links);
         let now = boot();
         let is_due = self.recorders.is_recording()
+            || self.recorders.has_head_start()
             || now.since(self.changed_at) < CALM_REVIEW_INTERVAL
             || now.since(self.reviewed_at) >= CALM_REVIEW_INTERVAL;
         if is_due {
