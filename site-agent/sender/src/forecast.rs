@@ -19,9 +19,9 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, ReplicationMode, SiteId, StreamId, StreamPolicies, UnixMicros, proto};
 
 use crate::limits::is_limited_by_plan;
-use crate::line::preferred_backlog;
 use crate::reconcile::BacklogPlanner;
 use crate::reconcile::plan::BacklogPlan;
+use crate::reconcile::preference::preferred_backlog;
 use crate::replication::ReplicationRulesWatch;
 use crate::state::{ForecastSummary, UplinkStatus};
 use crate::storage::complete_since;

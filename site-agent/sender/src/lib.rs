@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`ReplicationSession`] | the tasks of one connection: control messages, live parts, backlog |
 //! | [`hosted`] | the same for what a standby has recorded for another site |
-//! | `line` | the line's rate, and the streams that fit it |
+//! | `line`, `line_watch`, `line_probe` | the line's rate, and the streams that fit it |
 //! | [`batch`] | packs entries into messages |
 //! | [`compression`] | shortens messages that resemble those before them |
 //! | [`replication`] | the current rules for what is sent, when and how fast |
@@ -30,6 +30,8 @@ pub mod hosted;
 mod lag;
 mod limits;
 mod line;
+mod line_probe;
+mod line_watch;
 mod link_metrics;
 mod live;
 mod live_events;

@@ -13,7 +13,8 @@ use wire::session::site;
 use wire::{LedgerId, ReplicationMode};
 
 use super::context::{SenderContext, live_part_frame, priority};
-use crate::line::{self, Rank};
+use crate::line::Rank;
+use crate::line_watch;
 use crate::live_events::{LiveEvents, load_from_beginning};
 use crate::settings::TrafficClass;
 
@@ -42,7 +43,7 @@ pub(crate) async fn watch_archive(
     // What can't be read now is sent as backlog, once its segment is complete.
     let load = move || open.into_iter().filter_map(KeptPart::load).collect::<Vec<_>>();
     for part in tokio::task::spawn_blocking(load).await? {
-        line::observe(&shared, &part);
+        line_watch::observe(&shared, &part);
         handle_part(&shared, part, &new_queues).await?;
     }
     loop {
@@ -53,7 +54,7 @@ pub(crate) async fn watch_archive(
             part = parts.recv() => match part {
                 Ok(part) if !source.sends_part(&part) => {}
                 Ok(part) => {
-                    line::observe(&shared, &part);
+                    line_watch::observe(&shared, &part);
                     let is_admitted_now = shared.line().reconsider(&part);
                     let due = if is_admitted_now {
                         open_segment(&shared, &part).await?

@@ -19,7 +19,7 @@ use wire::{OriginKind, frame, proto};
 use super::backlog::{self, Job, Lane};
 use super::context::{SenderContext, SessionHooks, priority};
 use super::source::{RecorderKind, ReplicationSource};
-use super::{control, line, live, previews, receipts, repair, restore};
+use super::{control, line_probe, line_watch, live, previews, receipts, repair, restore};
 use crate::restorer::{RestoreSettings, Restorer};
 
 /// How long the hub may take after the handshake to report what it has; enough for slow links.
@@ -74,9 +74,9 @@ impl ReplicationSession {
         tasks.spawn(receipts::fetch(shared.clone()));
         tasks.spawn(check_progress(shared.clone()));
         tasks.spawn(offer_cards_again(shared.clone()));
-        tasks.spawn(line::follow(shared.clone()));
+        tasks.spawn(line_watch::follow(shared.clone()));
         if shared.source.recorder == RecorderKind::Own {
-            tasks.spawn(line::probe::run(shared.clone()));
+            tasks.spawn(line_probe::run(shared.clone()));
         }
         let lanes = [Lane::Requested, Lane::Other].map(|lane| {
             let (planned, parts) = mpsc::channel(1);

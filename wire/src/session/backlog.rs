@@ -11,11 +11,31 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
 use super::ledger::Ledger;
-use super::thin_line::{self, PreferredSegment};
 use crate::id::{LedgerId, Seq};
 
 /// Entries that go ahead of the forecast's order. Earlier ones lose that place.
 pub(super) const URGENT_MAX: usize = 1024;
+/// The segments under way on a thin line. Whatever becomes more urgent has to wait for them.
+const THIN_LINE_JOBS: usize = 2;
+
+/// Why backlog goes ahead of some live streams.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Precedence {
+    /// The hub has asked for it.
+    Requested,
+    /// It is under a hold.
+    Held,
+    /// It shows an event, or a time of which the hub has no picture.
+    Preferred,
+}
+
+/// An entry that goes ahead of the other backlog.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PreferredSegment {
+    pub ledger: LedgerId,
+    pub seq: Seq,
+    pub precedence: Precedence,
+}
 
 /// Backlog segments that are being sent.
 #[derive(Debug, Default)]
@@ -67,7 +87,7 @@ impl BacklogJobs {
             begin(ledgers, &ledger, seq, true);
             return Some((ledger, seq, true));
         }
-        let most = if self.is_thin { most.min(thin_line::BACKLOG_JOBS) } else { most };
+        let most = if self.is_thin { most.min(THIN_LINE_JOBS) } else { most };
         if only_requested || self.others >= most {
             return None;
         }

@@ -23,9 +23,9 @@ use crate::policy::{ReplicationMode, SessionPolicies};
 use crate::proto;
 use crate::range::RangeSet;
 
+pub use super::backlog::{Precedence, PreferredSegment};
 pub use super::ledger_summary::{LedgerSummary, LivePart, OwnHead};
 pub use super::owed::{NeedsNewOffer, OwedEntries};
-pub use super::thin_line::{Precedence, PreferredSegment};
 
 #[derive(Clone, Debug)]
 pub struct SiteSessionLimits {

@@ -5,34 +5,14 @@
 
 use std::time::Duration;
 
+use super::backlog::{Precedence, PreferredSegment};
 use super::site::SiteSession;
 use crate::id::{LedgerId, SegmentNumber, Seq};
 
 /// How long the live parts of an admitted segment may wait.
 const LIVE_AGE_MAX: Duration = Duration::from_secs(60);
-/// The backlog segments under way. Whatever becomes more urgent has to wait for them.
-pub(super) const BACKLOG_JOBS: usize = 2;
 /// The latest unfinished segments of each ledger that are taken up from earlier connections. An earlier release may have left thousands.
 const TAILS_MAX: usize = 4;
-
-/// Why backlog goes ahead of some live streams.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Precedence {
-    /// The hub has asked for it.
-    Requested,
-    /// It is under a hold.
-    Held,
-    /// It shows an event, or a time of which the hub has no picture.
-    Preferred,
-}
-
-/// An entry that goes ahead of the other backlog.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PreferredSegment {
-    pub ledger: LedgerId,
-    pub seq: Seq,
-    pub precedence: Precedence,
-}
 
 impl SiteSession {
     /// Says whether the line is too thin for all live streams.

@@ -33,40 +33,40 @@ pub(crate) enum Rank {
 
 /// A part that has just been recorded, and what applies to its stream.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RecordedPart {
-    pub(super) number: u32,
-    pub(super) bytes: usize,
+pub(crate) struct RecordedPart {
+    pub(crate) number: u32,
+    pub(crate) bytes: usize,
     /// The arrival of its last frame. For a segment's header, that of the segment's first frame.
-    pub(super) end: UnixMicros,
-    pub(super) priority: u8,
+    pub(crate) end: UnixMicros,
+    pub(crate) priority: u8,
     /// The stream is configured to be sent live all the time.
-    pub(super) is_continuous: bool,
-    pub(super) has_event: bool,
+    pub(crate) is_continuous: bool,
+    pub(crate) has_event: bool,
 }
 
 /// What the line offers at present.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Conditions {
+pub(crate) struct Conditions {
     /// What live streams may send. `None` if no limit is known.
-    pub(super) capacity: Option<f64>,
+    pub(crate) capacity: Option<f64>,
     /// Some live part has waited much longer than usual.
-    pub(super) is_late: bool,
+    pub(crate) is_late: bool,
     /// The ledgers that are still sending parts of several seconds ago.
-    pub(super) behind: BTreeSet<LedgerId>,
+    pub(crate) behind: BTreeSet<LedgerId>,
     /// What fetched and held footage can use. Only the smallest streams come before it.
-    pub(super) for_requests: f64,
+    pub(crate) for_requests: f64,
     /// What preferred backlog can use. Streams with an event come before it too.
-    pub(super) for_backlog: f64,
+    pub(crate) for_backlog: f64,
 }
 
 /// How many of a site's cameras fit its line.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Fit {
+pub(crate) struct Fit {
     /// The rate of all continuous streams.
-    pub(super) wanted: f64,
-    pub(super) cameras: usize,
-    pub(super) live: usize,
-    pub(super) in_full: usize,
+    pub(crate) wanted: f64,
+    pub(crate) cameras: usize,
+    pub(crate) live: usize,
+    pub(crate) in_full: usize,
 }
 
 #[derive(Debug)]
@@ -100,7 +100,7 @@ type Streams<'a> = Vec<(&'a LedgerId, &'a Stream)>;
 
 /// The streams of one site, and which of them are live. It outlasts connections.
 #[derive(Debug, Default)]
-pub(super) struct Admission {
+pub(crate) struct Admission {
     streams: BTreeMap<LedgerId, Stream>,
     conditions: Conditions,
     is_thin: bool,
@@ -108,7 +108,7 @@ pub(super) struct Admission {
 
 impl Admission {
     /// Takes note of a part of any stream, whether it may be sent or not.
-    pub(super) fn observe(&mut self, now: Instant, ledger: &LedgerId, part: RecordedPart) {
+    pub(crate) fn observe(&mut self, now: Instant, ledger: &LedgerId, part: RecordedPart) {
         let stream = self.streams.entry(ledger.clone()).or_insert(Stream {
             latest: part,
             heard: now,
@@ -133,7 +133,7 @@ impl Admission {
     }
 
     /// A new connection offers the open segments again from their beginning.
-    pub(super) fn reconnect(&mut self) {
+    pub(crate) fn reconnect(&mut self) {
         self.conditions.behind.clear();
         for stream in self.streams.values_mut() {
             stream.next_part = stream.next_part.map(|_| 0);
@@ -141,7 +141,7 @@ impl Admission {
     }
 
     /// A line counts as thin only once live footage is really late, so that a wrong measurement alone holds nothing back.
-    pub(super) fn set_conditions(&mut self, now: Instant, conditions: Conditions) {
+    pub(crate) fn set_conditions(&mut self, now: Instant, conditions: Conditions) {
         self.streams.retain(|_, stream| now.saturating_duration_since(stream.heard) < ENDED_AFTER);
         self.conditions = conditions;
         let offered: f64 = self.streams.values().filter(|stream| stream.is_offered).map(Stream::rate).sum();
@@ -149,16 +149,16 @@ impl Admission {
         self.rank_streams();
     }
 
-    pub(super) fn is_thin(&self) -> bool {
+    pub(crate) fn is_thin(&self) -> bool {
         self.is_thin
     }
 
-    pub(super) fn rank(&self, ledger: &LedgerId) -> Rank {
+    pub(crate) fn rank(&self, ledger: &LedgerId) -> Rank {
         self.streams.get(ledger).map_or(Rank::Other, |stream| stream.rank)
     }
 
     /// Whether to send this part live, which its policy allows. No part is admitted twice.
-    pub(super) fn admit(
+    pub(crate) fn admit(
         &mut self,
         now: Instant,
         ledger: &LedgerId,
@@ -182,7 +182,7 @@ impl Admission {
 
     /// Admits an open segment that was refused, if it has an event by now or the line has room again. Returns whether it did, and
     /// the caller then offers the segment from its beginning.
-    pub(super) fn reconsider(&mut self, now: Instant, ledger: &LedgerId, segment: SegmentNumber) -> bool {
+    pub(crate) fn reconsider(&mut self, now: Instant, ledger: &LedgerId, segment: SegmentNumber) -> bool {
         let is_due = |stream: &Stream| {
             stream.decided == Some(segment)
                 && stream.next_part.is_none()
@@ -269,12 +269,12 @@ impl Admission {
     }
 
     /// The rate of all streams, also of those that stay at the site.
-    pub(super) fn recorded_rate(&self) -> f64 {
+    pub(crate) fn recorded_rate(&self) -> f64 {
         self.streams.values().map(Stream::rate).sum()
     }
 
     /// The continuous streams, and whether each is the smallest of a camera that has several.
-    pub(super) fn continuous(&self) -> impl Iterator<Item = (&LedgerId, bool)> {
+    pub(crate) fn continuous(&self) -> impl Iterator<Item = (&LedgerId, bool)> {
         let (smallest, others) = self.split(|stream| stream.latest.is_continuous);
         let with_several: BTreeSet<&str> = others.iter().map(|&(ledger, _)| ledger.stream.camera()).collect();
         let smallest = smallest
@@ -284,7 +284,7 @@ impl Admission {
     }
 
     /// What fits a line of this rate while there are neither events nor requests.
-    pub(super) fn fit(&self, capacity: Option<f64>) -> Fit {
+    pub(crate) fn fit(&self, capacity: Option<f64>) -> Fit {
         let (smallest, others) = self.split(|stream| stream.latest.is_continuous);
         let mut left =
             capacity.filter(|_| self.is_thin).map_or(f64::INFINITY, |capacity| capacity * LIVE_SHARE);

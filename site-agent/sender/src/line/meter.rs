@@ -24,11 +24,11 @@ const TRAFFIC_PER_PROBE: u64 = 100;
 
 /// What a line has delivered in about a second.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sample {
-    pub(super) bytes: u64,
-    pub(super) length: Duration,
+pub(crate) struct Sample {
+    pub(crate) bytes: u64,
+    pub(crate) length: Duration,
     /// Data has waited for the line nearly all that time.
-    pub(super) was_full: bool,
+    pub(crate) was_full: bool,
 }
 
 impl Sample {
@@ -39,9 +39,9 @@ impl Sample {
 
 /// The rate of a line as the hub is told it.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct MeasuredRate {
-    pub(super) rate: f64,
-    pub(super) is_lower_bound: bool,
+pub(crate) struct MeasuredRate {
+    pub(crate) rate: f64,
+    pub(crate) is_lower_bound: bool,
 }
 
 /// The last time that the rate was measured or probed.
@@ -55,7 +55,7 @@ struct Check {
 
 /// The measurements of one line. They outlast connections.
 #[derive(Debug, Default)]
-pub(super) struct LineMeter {
+pub(crate) struct LineMeter {
     /// The rates of full samples in a row that aren't enough to count yet.
     unconfirmed: Vec<f64>,
     is_full: bool,
@@ -70,7 +70,7 @@ pub(super) struct LineMeter {
 }
 
 impl LineMeter {
-    pub(super) fn add(&mut self, now: Instant, sample: Sample) {
+    pub(crate) fn add(&mut self, now: Instant, sample: Sample) {
         if let Some(check) = &mut self.checked {
             check.carried_since += sample.bytes;
         }
@@ -113,16 +113,16 @@ impl LineMeter {
     }
 
     /// Whether the latest sample has measured the line.
-    pub(super) fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.is_full
     }
 
-    pub(super) fn reported(&self) -> Option<MeasuredRate> {
+    pub(crate) fn reported(&self) -> Option<MeasuredRate> {
         self.reported
     }
 
     /// The rate with which to choose streams. `None` if the line has never been full.
-    pub(super) fn assumed(&self, now: Instant) -> Option<f64> {
+    pub(crate) fn assumed(&self, now: Instant) -> Option<f64> {
         let (at, _) = self.samples.back()?;
         let stale_for = now.saturating_duration_since(*at).saturating_sub(REPORTED_PERIOD);
         let bound = self.reported.filter(|known| known.is_lower_bound).map_or(0.0, |known| known.rate);
@@ -130,7 +130,7 @@ impl LineMeter {
     }
 
     /// Whether to fill the line now. `recorded` is the rate of all the site's streams.
-    pub(super) fn needs_probe(&self, now: Instant, recorded: f64) -> bool {
+    pub(crate) fn needs_probe(&self, now: Instant, recorded: f64) -> bool {
         let Some(check) = self.checked else { return true };
         let waited = now.saturating_duration_since(check.at);
         let may_be_outgrown = recorded > self.probed_for * CHANGE
@@ -140,7 +140,7 @@ impl LineMeter {
     }
 
     /// A probe begins. It counts from now, so a connection that keeps breaking doesn't repeat it each time.
-    pub(super) fn begin_probe(&mut self, now: Instant, recorded: f64, bytes_max: u64) {
+    pub(crate) fn begin_probe(&mut self, now: Instant, recorded: f64, bytes_max: u64) {
         self.pause = self.pause.map(|pause| 4 * pause).filter(|pause| *pause < PAUSE_MAX);
         if self.reported.is_none() {
             self.pause.get_or_insert(PAUSE_MIN);
@@ -150,7 +150,7 @@ impl LineMeter {
     }
 
     /// A probe has delivered this without keeping the line full.
-    pub(super) fn end_unfilled_probe(&mut self, delivered: Sample) {
+    pub(crate) fn end_unfilled_probe(&mut self, delivered: Sample) {
         let rate = delivered.rate();
         if self.reported.is_none_or(|known| known.is_lower_bound || rate > known.rate * CHANGE) {
             self.reported = Some(MeasuredRate { rate, is_lower_bound: true });

@@ -10,6 +10,7 @@
 pub mod link_schedule;
 pub mod periods;
 pub mod plan;
+pub(crate) mod preference;
 mod unsent;
 
 use std::collections::{BTreeMap, BTreeSet};

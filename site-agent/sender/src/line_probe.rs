@@ -8,8 +8,8 @@ use bytes::Bytes;
 use tokio::task::JoinSet;
 use wire::{clock, frame, proto};
 
-use super::meter::Sample;
 use crate::context::{SenderContext, priority};
+use crate::line::Sample;
 use crate::settings::TrafficClass;
 
 /// The first look comes this long after connecting, when the cameras' rates are known.

@@ -1,18 +1,15 @@
 //! Lists the backlog that goes first on a line which may never carry all of it. Pure.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
+use wire::Seq;
 use wire::session::site::{OwedEntries, Precedence, PreferredSegment};
-use wire::{Seq, StreamId};
 
-use crate::reconcile::plan::PendingSegments;
+use super::plan::PendingSegments;
+use crate::line::ContendingStreams;
 
 /// More than a thin line carries between two forecasts.
 const PREFERRED_MAX: usize = 1024;
-
-/// The streams that have had to share a thin line in this run, and whether each is the smallest of a camera that has several.
-pub(crate) type ContendingStreams = BTreeMap<StreamId, bool>;
 
 /// Held footage comes first. Then comes what is missing of the smallest streams, so that the hub has some picture of every moment,
 /// and then the footage around events, beginning with the latest.
