@@ -8,9 +8,9 @@ use crate::events::{DetectorState, DetectorStatus, EventSource};
 use crate::pairs::{Pair, PairState};
 use crate::status::{
     AgentStatus, CameraRecording, CardState, CardStatus, CertificateStatus, FrameLoss, HubStatus,
-    Interruption, LossCause, MachineClock, MulticastStatus, Problem, ProblemKind as Kind, RecordedStream,
-    ReportedProblem, ReportedStream, Severity, SiteLink, SiteRecording, Status, StreamFindings, StreamFlaws,
-    problems_for_hub,
+    Interruption, LineLoad, LossCause, MachineClock, MulticastStatus, Problem, ProblemKind as Kind,
+    RecordedStream, ReportedProblem, ReportedStream, Severity, SiteLine, SiteLink, SiteRecording, Status,
+    StreamFindings, StreamFlaws, problems_for_hub,
 };
 
 const NOW: UnixMicros = UnixMicros(1_800_000_000_000_000);
@@ -132,15 +132,22 @@ fn site_and_hub_with_the_same_facts() -> (AgentStatus, HubStatus) {
 
 #[test]
 fn the_hub_shows_every_kind_of_problem_that_a_site_can_have() {
-    let (agent, mut hub) = site_and_hub_with_the_same_facts();
-    let at_site = Status::Site(Box::new(agent)).diagnosed(NOW);
+    let (mut agent, mut hub) = site_and_hub_with_the_same_facts();
+    let mut at_site = Status::Site(Box::new(agent.clone())).diagnosed(NOW).problems().to_vec();
     let mut found_by_hub = kinds(&hub);
+    // A thin line takes the place of the loss that follows from it, so it joins the scene afterwards.
+    let load = LineLoad { measured_bps: 1_000_000, wanted_bps: 4_000_000, cameras: 1, ..LineLoad::default() };
+    let line = SiteLine { load: Some(load), ..SiteLine::default() }.judged();
+    hub.lines.insert(SITE.to_owned(), line.clone());
+    agent.line = Some(line);
+    at_site.extend_from_slice(Status::Site(Box::new(agent)).diagnosed(NOW).problems());
+    found_by_hub.extend(kinds(&hub));
     link(&mut hub).connected = false;
     found_by_hub.extend(kinds(&hub).contains(&Kind::SiteAway).then_some(Kind::HubAway));
     for kind in all_kinds() {
         let list = list_of(kind);
         if list.problems.is_empty() {
-            let is_in_scene = at_site.problems().iter().any(|problem| problem.kind == kind);
+            let is_in_scene = at_site.iter().any(|problem| problem.kind == kind);
             assert!(is_in_scene, "{kind:?} is left out of the list, so add it to the scene");
             assert!(found_by_hub.contains(&kind), "the hub neither finds {kind:?} nor is told of it");
             continue;
