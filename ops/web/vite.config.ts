@@ -35,7 +35,18 @@ export default defineConfig({
     rolldownOptions: {
       checks: { bundlerTimings: false },
       // Many small files compress worse than one, and each costs a request.
-      output: { codeSplitting: { groups: [{ name: 'shared', minShareCount: 2 }] } },
+      output: {
+        codeSplitting: {
+          groups: [
+            { name: 'shared', minShareCount: 2 },
+            { name: 'frame', tags: ['$initial'] },
+            {
+              name: 'administration',
+              test: /\/(Accounts|Alerts|Approvals|Audit|DrillPage|Drills|Pairs|UpdatePage|Updates)\.svelte$/,
+            },
+          ],
+        },
+      },
     },
     // hls.js, which only the timeline loads.
     chunkSizeWarningLimit: 700,
