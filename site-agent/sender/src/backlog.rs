@@ -14,7 +14,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use archive::{ArchiveError, ArchiveReader};
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
 use wire::entry::part_lengths;
 use wire::transport::TransportSettings;
@@ -32,7 +32,7 @@ pub(crate) struct Job {
 }
 
 /// A group of streams that carries one kind of backlog.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lane {
     Requested,
     Other,
@@ -145,6 +145,30 @@ fn batches(parts: impl Iterator<Item = u64>, lengths: &[u64], bytes_max: u64) ->
     batches
 }
 
+/// On a thin line, a stream of backlog ends after this many congestion windows.
+const THIN_STREAM_WINDOWS: u64 = 4;
+
+/// A stream for backlog, and the bytes that it has taken.
+struct BacklogStream {
+    quic: quinn::SendStream,
+    written: u64,
+}
+
+impl BacklogStream {
+    fn is_well_filled(&self, shared: &SenderContext) -> bool {
+        self.written >= THIN_STREAM_WINDOWS * shared.connection.stats().path.cwnd
+    }
+
+    /// Ends the stream, and waits until all of it has arrived. An open stream takes 1 MiB at once, behind which an alarm's footage
+    /// would wait for many seconds. Streams drain in turn, so that they don't all end together and leave the line idle.
+    async fn drain(mut self, turn: &Mutex<()>) -> anyhow::Result<()> {
+        let _turn = turn.lock().await;
+        self.quic.set_priority(priority::BACKLOG + 1).context("set priority")?;
+        self.quic.finish().context("end a backlog stream")?;
+        self.quic.stopped().await.map(drop).context("end a backlog stream")
+    }
+}
+
 /// Sends each part over the first idle stream.
 pub(crate) async fn send_parts(
     shared: Arc<SenderContext>,
@@ -152,12 +176,13 @@ pub(crate) async fn send_parts(
     mut parts: mpsc::Receiver<QueuedParts>,
 ) -> anyhow::Result<()> {
     let settings = TransportSettings::default();
-    let mut streams: Vec<Option<quinn::SendStream>> = Vec::new();
+    let mut streams: Vec<Option<BacklogStream>> = Vec::new();
     let mut free = BTreeSet::new();
     let mut busy = JoinSet::new();
+    let draining = Arc::new(Mutex::new(()));
     loop {
         // What waits in a stream uses up the connection's window, which a busy hub keeps small and live parts need.
-        let spared = usize::from(shared.line().is_thin());
+        let spared = usize::from(lane == Lane::Requested && shared.line().is_thin());
         let most = stream_count(shared.connection.stats().path.cwnd, &settings) - spared;
         tokio::select! {
             part = parts.recv(), if busy.len() < most => {
@@ -170,22 +195,27 @@ pub(crate) async fn send_parts(
                     }
                 };
                 let shared = shared.clone();
+                let draining = draining.clone();
                 busy.spawn(async move {
                     // Opened only when needed: most connections never have more backlog than one stream carries.
                     let mut stream = match stream {
                         Some(stream) => stream,
-                        None => shared.open_data_stream(priority::BACKLOG).await?,
+                        None => BacklogStream { quic: shared.open_data_stream(priority::BACKLOG).await?, written: 0 },
                     };
-                    let priority = lane.priority(shared.line().is_thin());
-                    stream.set_priority(priority).context("set priority")?;
-                    send_batch(&shared, &mut stream, part).await?;
-                    anyhow::Ok((place, stream))
+                    let is_thin = shared.line().is_thin();
+                    stream.quic.set_priority(lane.priority(is_thin)).context("set priority")?;
+                    stream.written += send_batch(&shared, &mut stream.quic, part).await?;
+                    if is_thin && lane == Lane::Other && stream.is_well_filled(&shared) {
+                        stream.drain(&draining).await?;
+                        return Ok((place, None));
+                    }
+                    anyhow::Ok((place, Some(stream)))
                 });
             }
             Some(done) = busy.join_next() => {
                 let (place, stream) = done.context("backlog stream")??;
                 if let Some(slot) = streams.get_mut(place) {
-                    *slot = Some(stream);
+                    *slot = stream;
                 }
                 free.insert(place);
             }
@@ -203,11 +233,12 @@ fn stream_count(window: u64, settings: &TransportSettings) -> usize {
     usize::try_from(wanted).unwrap_or(usize::MAX).min(settings.backlog_streams.into())
 }
 
+/// Returns the bytes that it has written.
 async fn send_batch(
     shared: &SenderContext,
     stream: &mut quinn::SendStream,
     batch: QueuedParts,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<u64> {
     let archive = shared.source.archive.clone();
     let read = move || (read_parts(&archive, &batch), batch);
     // The batch is kept until it is written: its segment counts as sent when it is dropped.
@@ -223,7 +254,7 @@ async fn send_batch(
         state.backlog_parts += count;
         state.backlog_bytes += bytes;
     });
-    Ok(())
+    Ok(bytes)
 }
 
 /// What can be read of the parts. One unreadable segment must not block the others.
