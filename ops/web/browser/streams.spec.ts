@@ -97,7 +97,7 @@ test('a takeover of only the sub stream is watched, played back and handed over'
   await expect(page.getByRole('main')).toContainText('The full quality can’t be fetched');
 
   const order = { recipient: 'police', until_us: to + 86_400 * SECOND };
-  const link = await rig.api('POST', `${new URL(page.url()).pathname}/links`, order);
+  const link = (await rig.api('POST', `${new URL(page.url()).pathname}/links`, order)) as { path: string };
   await page.goto(link.path);
   await expect(page.getByRole('region', { name: 'stream sub' })).toContainText('lower quality');
   await expect(page.locator('video')).toHaveJSProperty('videoWidth', SUB_WIDTH);
