@@ -13,8 +13,8 @@ use super::site_line::{LineFault, LineState};
 /// A stream is behind from this delay on, which no keyframe causes on a line that carries it.
 const BEHIND_US: i64 = 700_000;
 const CAUGHT_UP_US: i64 = 250_000;
-/// Longer than any camera or gateway holds frames.
-const DELAY_MAX_US: i64 = 20_000_000;
+/// A camera that skips nothing falls behind by as much as its TCP buffer holds, which is over a minute of a small stream.
+const DELAY_MAX_US: i64 = 120_000_000;
 /// B-frames are out of order by up to this. A timestamp that is further off is a jump of the camera's clock.
 const DISORDER_US: i64 = 2_000_000;
 /// Congestion explains the delay of frames for this long afterwards.
@@ -161,6 +161,11 @@ mod tests {
         assert_eq!(receive(at_half_speed(), congested()), (vec![], 1896));
         let (skips, _) = receive(at_half_speed().chain([(3000, 4000)]), congested());
         assert_eq!(skips, [Skip { frames: 10, fault: LineFault::TooSlow, is_gap: true }]);
+    }
+
+    #[test]
+    fn a_camera_that_holds_a_minute_of_frames_is_not_stretched() {
+        assert_eq!(receive((0..=600).map(|n| (n * 100, n * 200)), congested()), (vec![], 59_880));
     }
 
     #[test]
