@@ -334,6 +334,11 @@ impl FailureDetector {
             .map(|camera| (&camera.camera, camera.keyframes))
     }
 
+    /// Cameras that aren't supposed to be recorded now, such as those outside their hours.
+    pub fn idle(&self) -> impl Iterator<Item = &CameraId> {
+        self.cameras.iter().filter(|camera| camera.is_idle()).map(|camera| &camera.camera)
+    }
+
     /// The 99.9th percentile of the gaps between heartbeats while the path was up.
     pub fn gap_p999(&self) -> Duration {
         self.gaps.p999()

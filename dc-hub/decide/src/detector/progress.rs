@@ -22,9 +22,14 @@ impl CameraProgress {
         self.state == CameraState::Recording && self.durable.is_some()
     }
 
+    /// Whether the camera isn't supposed to be recorded now.
+    pub(super) fn is_idle(&self) -> bool {
+        self.state == CameraState::Idle
+    }
+
     /// Whether nothing new has become durable for longer than this although the camera should be recorded.
     pub(super) fn is_stalled(&self, now: BootInstant, longer_than: Duration) -> bool {
-        self.state != CameraState::Idle && now.since(self.last_progress) > longer_than
+        !self.is_idle() && now.since(self.last_progress) > longer_than
     }
 }
 

@@ -122,12 +122,21 @@ impl Leader {
 }
 
 impl SiteView<'_> {
-    /// Whether the site's own recorder is running, and records something if it can: cameras with a single
-    /// session are used by the standby.
+    /// Whether the site's own recorder is running, and records something if it can.
     pub(super) fn is_home_recording(&self) -> bool {
         let home = &self.watched.home;
-        let could = self.site.cameras.values().any(|spec| !spec.single_session);
-        home.is_fresh(self.now, &self.watch.settings.timers) && (!could || home.recording().next().is_some())
+        home.is_fresh(self.now, &self.watch.settings.timers)
+            && (home.recording().next().is_some() || !self.could_home_record())
+    }
+
+    /// Whether the site has a camera that it could record now. The standby uses those with a single session,
+    /// and a pause counts only if the standby doesn't record the camera either.
+    fn could_home_record(&self) -> bool {
+        let mut paused: BTreeSet<&CameraId> = self.watched.home.idle().collect();
+        for (camera, _) in self.holder.recording() {
+            paused.remove(camera);
+        }
+        self.site.cameras.iter().any(|(camera, spec)| !spec.single_session && !paused.contains(camera))
     }
 
     /// Whether it is time to return authority: at once after a drill or if the standby has failed, soon after

@@ -43,6 +43,24 @@ fn a_healed_site_fails_back_after_ten_minutes() {
 }
 
 #[test]
+fn a_site_fails_back_while_all_cameras_pause_but_not_while_its_standby_records_them() {
+    let mut world = away(1);
+    let place = world.places.get_mut(&1).unwrap();
+    place.pauses_at_home = true;
+    place.restart();
+    world.advance(secs(700));
+    assert_eq!(world.stage(1), AuthorityStage::Recording);
+    world.places.get_mut(&1).unwrap().pauses_at_standby = true;
+    let took = world.until(secs(1_000), |world| world.stage(1) == AuthorityStage::Home);
+    assert!((secs(600)..secs(610)).contains(&took), "{took:?}");
+    let place = world.places.get_mut(&1).unwrap();
+    place.pauses_at_home = false;
+    place.pauses_at_standby = false;
+    world.advance(secs(60));
+    assert_eq!(world.authority_changes(1).len(), 2, "the start of the hours is no failure");
+}
+
+#[test]
 fn a_standby_keeps_authority_for_the_least_time_that_is_set() {
     let settings = crate::quorum::QuorumSettings { active_min: secs(900), ..Default::default() };
     let mut world = World::with_settings(Log::fleet(1), 1, &settings);

@@ -52,6 +52,10 @@ pub(super) struct SimSite {
     pub(super) stuck: BTreeSet<u64>,
     /// Cameras that serve one session: a standby has it until it lets go.
     pub(super) one_session: bool,
+    /// The site's recorder finds all cameras outside their hours.
+    pub(super) pauses_at_home: bool,
+    /// A standby finds all cameras outside their hours.
+    pub(super) pauses_at_standby: bool,
     pub(super) epoch: Epoch,
     stuck_at: Heartbeat,
     probers: BTreeMap<HostId, CameraReachability>,
@@ -90,6 +94,8 @@ impl SimSite {
             cameras: BTreeSet::from([1, 2]),
             stuck: BTreeSet::new(),
             one_session: false,
+            pauses_at_home: false,
+            pauses_at_standby: false,
             epoch: Epoch::default(),
             stuck_at: beat(n, 1, 0),
             probers: BTreeMap::new(),
@@ -108,6 +114,14 @@ impl SimSite {
             reported.cameras[at].clone_from(&self.stuck_at.cameras[at]);
         }
         self.stuck_at.clone_from(reported);
+    }
+}
+
+/// Reports all cameras as outside their hours.
+fn pause(reported: &mut Heartbeat) {
+    for camera in &mut reported.cameras {
+        camera.state = CameraState::Idle;
+        camera.durable = None;
     }
 }
 
@@ -322,6 +336,9 @@ impl World {
         for camera in reported.cameras.iter_mut().filter(has_none) {
             (camera.state, camera.durable) = (CameraState::Down, None);
         }
+        if place.pauses_at_home {
+            pause(&mut reported);
+        }
         for to in place.reaches.clone() {
             if drilled {
                 let member = self.members.get_mut(&to).unwrap();
@@ -351,6 +368,9 @@ impl World {
                 .cameras
                 .retain(|reported| answering.iter().any(|c| camera(&site(n), *c) == reported.camera));
             reported.cameras.retain(|reported| stands_by_with(known, &reported.camera));
+            if self.places[&n].pauses_at_standby {
+                pause(&mut reported);
+            }
             let lan = PathId::new("lan").unwrap();
             for to in 1..=3 {
                 self.deliver(self.now, to, n, &hub(h), &lan.clone(), &reported);
