@@ -67,6 +67,7 @@ export const live = {
     camera_down: 'The camera does not answer.',
     camera_refused: 'The camera refuses the connection.',
     host_down: 'The recorder is down, and no standby records this camera.',
+    not_scheduled: 'This camera is not scheduled to be recorded now.',
     waiting: 'No video is arriving from this camera.',
     site_unreachable: 'No video is arriving from the site. If its recorder is running, the footage will follow.',
     not_sent_live: 'This camera is not sent to the hub live. It can be watched at the site.',

@@ -93,7 +93,7 @@
     {const { cause, detail, sinceUs } = $derived(view.outage)}
     <div class="none">
       <b>{sinceUs ? t.live.noPictureSince(formatClock(sinceUs, zone)) : t.live.noPicture}</b>
-      <p>{sentence(t.live.causes[cause] ?? t.timeline.causes[cause] ?? cause)}</p>
+      <p>{sentence(t.live.causes[cause] ?? t.timeline.causes[cause] ?? cause.replaceAll('_', ' '))}</p>
       <p class="detail" title={detail}>{sentence(detail)}</p>
       {#if cause === 'camera_refused' && session.may('administer', site)}
         <a class="btn" href="/sites/{site}/cameras">{t.live.checkPassword}</a>
