@@ -9,7 +9,6 @@ use wire::shares::SharedLimit;
 
 use crate::config::check::{EnumSetting, Validator};
 use crate::config::values::Text;
-use crate::setting_enum;
 use crate::state_file::{StateFile, VersionedState};
 
 /// The header in which every answer of the API names the daemon's [`Release`].
@@ -18,16 +17,31 @@ const KEY: &str = "compatibility.release";
 /// In the folder of the archive or vault.
 const FILE: &str = "behaves-like";
 
-setting_enum! {
-    /// `compatibility.release`
-    Release {
-        "2be55a4" => First,
-        /// 0.3.0, which contradicts 0.2.0 nowhere.
-        "4acab18f" => Third,
-        /// 0.4.0 and later. It is the commit of 0.2.0, but 0.4.0 has stored, answered and documented it for itself.
-        #[default]
-        "1928378e" => Present,
-    }
+/// The behaviour that `compatibility.release` selects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Release {
+    /// This is 0.1.0.
+    First,
+    /// This is 0.3.0, which contradicts 0.2.0 nowhere.
+    Third,
+    /// This is 0.4.0 and all later releases.
+    #[default]
+    Present,
+}
+
+impl EnumSetting for Release {
+    /// The commits come first, because a behaviour's first name is the one that is stored and answered.
+    const NAMES: &'static [(&'static str, Self)] = &[
+        ("2be55a4", Self::First),
+        ("4acab18f", Self::Third),
+        // This is the commit of 0.2.0, but 0.4.0 has stored, answered and documented it for itself.
+        ("1928378e", Self::Present),
+        ("0.1.0", Self::First),
+        ("0.2.0", Self::Third),
+        ("0.3.0", Self::Third),
+        ("0.4.0", Self::Present),
+        ("0.5.0", Self::Present),
+    ];
 }
 
 #[derive(Deserialize, Default)]
@@ -52,12 +66,16 @@ impl CompatibilitySection {
         }
         let by_keys = if has_old_keys { Release::First } else { Release::Present };
         let release = Release::remembered(dir).unwrap_or(by_keys);
-        let why = match release {
-            Release::First => "release 0.1.0 has set up this installation, so it behaves like that release",
-            Release::Third => "this installation last behaved like release 0.3.0, so it still does",
+        let (kept, why) = match release {
+            Release::First => {
+                ("0.1.0", "release 0.1.0 has set up this installation, so it behaves like that release")
+            }
+            Release::Third => {
+                ("0.3.0", "this installation last behaved like release 0.3.0, so it still does")
+            }
             Release::Present => return release,
         };
-        let (kept, present) = (release.name(), Release::Present.name());
+        let present = env!("CARGO_PKG_VERSION");
         let advice =
             format!("set it to \"{kept}\" to keep that, or to \"{present}\" once your scripts are ready");
         check.warn(KEY, format!("is not set, and {why}; {advice}"));
@@ -170,6 +188,21 @@ mod tests {
         assert_eq!(release(dir, "release = \"4acab18f\"", true), (Release::Third, false));
         Release::Third.remember(dir);
         assert_eq!(release(dir, "", false), (Release::Third, true));
+    }
+
+    #[test]
+    fn a_version_selects_its_behaviour_which_keeps_its_stored_name() {
+        let dir = tempfile::tempdir().unwrap();
+        for (version, stored) in [
+            ("0.1.0", "2be55a4"),
+            ("0.2.0", "4acab18f"),
+            ("0.3.0", "4acab18f"),
+            ("0.4.0", "1928378e"),
+            (env!("CARGO_PKG_VERSION"), "1928378e"),
+        ] {
+            let (selected, _) = release(dir.path(), &format!("release = \"{version}\""), false);
+            assert_eq!(selected.name(), stored, "{version}");
+        }
     }
 
     #[test]
