@@ -1,5 +1,6 @@
 //! Fuzz targets for what people type and save.
 
+use input::hours::WrittenHours;
 use input::pem::Pem;
 use input::proxy::{ProxyUrl, is_excepted};
 use input::time::{self, Role};
@@ -19,9 +20,17 @@ pub(crate) fn times(input: &[u8]) -> bool {
         | time::read(to, Role::Expiry, &now).is_ok()
         | time::read_absolute(from).is_ok()
         | time::read_time_of_day(from).is_ok()
-        | input::hours::Hours::read(from).inspect(|hours| assert!(hours.includes(hours))).is_ok()
+        | hours(from)
         | duration::read(from).is_ok()
         | number::read_price(from).inspect(|price| assert!(price.is_finite() && *price >= 0.0)).is_ok()
+}
+
+/// The text that is stored for hours means the same, and is stored unchanged the next time.
+fn hours(typed: &str) -> bool {
+    let Ok(written) = WrittenHours::read(typed) else { return false };
+    let again = WrittenHours::read(&written.portable).map(|again| (again.hours, again.portable));
+    assert_eq!(again, Ok((written.hours, written.portable)), "{typed:?}");
+    true
 }
 
 /// The body that a till sends.

@@ -1,5 +1,6 @@
 //! Settings for sites and hub nodes of earlier releases, which refuse members and values that they don't know.
 
+use input::hours::WrittenHours;
 use wire::ReplicationMode;
 
 use crate::settings::{FootageSettings, SiteSettings};
@@ -49,6 +50,17 @@ impl SiteSettings {
     #[must_use]
     pub fn without_hours(&self) -> Self {
         self.with_each_footage(|footage| FootageSettings { hours: None, ..footage.clone() })
+    }
+
+    /// Returns the settings with their hours in a spelling that release 0.5.0 reads. Only such a one may be stored, since that
+    /// release's nodes compare hours when they apply the control log, and its sites refuse what they can't read.
+    #[must_use]
+    pub fn with_portable_hours(&self) -> Self {
+        self.with_each_footage(|footage| {
+            let written = footage.hours.as_deref().and_then(|text| WrittenHours::read(text).ok());
+            let hours = written.map(|written| written.portable).or_else(|| footage.hours.clone());
+            FootageSettings { hours, ..footage.clone() }
+        })
     }
 
     fn with_each_footage(&self, change: fn(&FootageSettings) -> FootageSettings) -> Self {

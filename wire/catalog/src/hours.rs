@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use input::hours::Hours;
+use input::hours::{Hours, WrittenHours};
 use serde::{Deserialize, Serialize};
 
 use crate::settings::SiteSettings;
@@ -32,6 +32,11 @@ impl SiteHours {
     /// `None` stands for the cameras that state none.
     pub fn of_camera(&self, camera: Option<&str>) -> &str {
         camera.and_then(|id| self.cameras.get(id)).or(self.others.as_ref()).map_or("always", String::as_str)
+    }
+
+    /// Reads the hours of a camera, as [`Self::of_camera`] finds them.
+    pub fn written(&self, camera: Option<&str>) -> Option<WrittenHours> {
+        WrittenHours::read(self.of_camera(camera)).ok()
     }
 
     /// Whether `other` leaves out a time at which this records the camera. Another zone moves all hours.

@@ -3,13 +3,14 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use input::hours::{Period, WrittenHours};
 use jiff::tz::TimeZone;
 use service::config::check::Validator;
 use service::config::values::{Flag, Integer, Number, Text};
 use wire::StreamId;
 
 use super::values::{self, filter};
-use crate::events::{EventFilter, Hours};
+use crate::events::EventFilter;
 
 const PAUSE_S: u64 = 300;
 /// Site and standby may both find an event, with starts that differ by less than the least.
@@ -51,13 +52,17 @@ impl EventKeys {
         Some(EventFilter {
             kinds: filter(&key("events"), Some(kinds).filter(|kinds| !kinds.is_empty()), kind, check),
             cameras: filter(&key("cameras"), self.cameras, camera, check),
-            hours: filter(&key("hours"), self.hours, Hours::parse, check),
+            hours: filter(&key("hours"), self.hours, periods, check).concat(),
             time_zone,
             score_min: check.number(&key("score_min"), self.score_min, 0.0..=1.0).unwrap_or_default() as f32,
             pause: Duration::from_secs(check.integer(&key("pause_s"), self.pause_s, PAUSE_S, PAUSE_S_RANGE)),
             picture: check.flag(self.picture, true),
         })
     }
+}
+
+fn periods(text: &str) -> Result<Vec<Period>, String> {
+    WrittenHours::read(text).map(|written| written.periods)
 }
 
 fn kind(text: &str) -> Result<String, String> {

@@ -124,3 +124,18 @@ fn the_digest_follows_who_is_told_what_and_debugging_shows_no_secret() {
         assert_ne!(first.digest(), settings(&other).digest(), "{other}");
     }
 }
+
+#[test]
+fn hours_are_read_like_those_of_recording_and_keep_the_form_that_names_a_rule() {
+    let hours = |list: &str| {
+        let settings = settings(&format!("{HOOK}events = [\"person\"]\nhours = {list}\n"));
+        settings.rules[0].events.as_ref().unwrap().describe()[2].to_string()
+    };
+    let released = concat!(
+        r#"[{"days":[false,false,false,false,false,true,true],"from":0,"to":0},"#,
+        r#"{"days":[true,true,true,true,true,false,false],"from":1200,"to":420}]"#
+    );
+    assert_eq!(hours(r#"["mon-fri 20:00-07:00", "sat-sun"]"#), released);
+    assert_eq!(hours(r#"["Sat, Sun; Mon-Fri 20-7"]"#), released);
+    assert_eq!(hours(r#"["except Mon-Sat"]"#), hours(r#"["sun"]"#));
+}

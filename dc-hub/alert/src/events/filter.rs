@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use api::events::TypedEvent;
+use input::hours::Period;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-
-use super::hours::Hours;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct EventFilter {
@@ -15,7 +14,7 @@ pub struct EventFilter {
     pub kinds: Vec<String>,
     /// Empty: all, as with `hours`.
     pub cameras: Vec<String>,
-    pub hours: Vec<Hours>,
+    pub hours: Vec<Period>,
     /// `None`: each site's own.
     pub time_zone: Option<TimeZone>,
     /// An event without a score always passes.
@@ -37,13 +36,16 @@ impl EventFilter {
     pub fn is_in_hours(&self, event: &TypedEvent, of_site: Option<&TimeZone>) -> bool {
         let start = Timestamp::from_microsecond(event.start_us.0).ok();
         let Some((zone, start)) = self.time_zone.as_ref().or(of_site).zip(start) else { return true };
-        let start = start.to_zoned(zone.clone());
-        self.hours.is_empty() || self.hours.iter().any(|hours| hours.contain(&start))
+        let start = zone.to_datetime(start);
+        self.hours.is_empty() || self.hours.iter().any(|period| period.contains(start))
     }
 
     pub(crate) fn describe(&self) -> Value {
         let Self { kinds, cameras, hours, time_zone, score_min, pause, picture } = self;
         let zone = time_zone.as_ref().and_then(TimeZone::iana_name);
+        // Its digest is part of a rule's stored name, so this form must stay.
+        let period = |Period { days, from, to }: &Period| json!({ "days": days, "from": from, "to": to });
+        let hours: Vec<_> = hours.iter().map(period).collect();
         json!([kinds, cameras, hours, zone, score_min, pause.as_secs(), picture])
     }
 }

@@ -47,7 +47,7 @@ pub(super) fn checked(asked: &FleetSettings, place: &str, errors: &mut Errors) -
         let (least, most) = RATE_MBIT_RANGE.into_inner();
         errors.add(place, format_args!("uplink_mbit must be from {least} to {most}"));
     }
-    let mut site = asked.site.clone();
+    let mut site = asked.site.with_portable_hours();
     site.cameras.retain(|_, camera| *camera != FootageSettings::default());
     Settings { site, hub, priority: asked.priority, uplink_mbit: asked.uplink_mbit, partner: None }
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use input::hours::Hours;
+use input::hours::{Hours, WrittenHours};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use wire::{UnixMicros, clock};
@@ -16,7 +16,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Schedule {
-    /// As it was written.
+    /// The hours as standbys and partners get them, which may be of an earlier release.
     pub(crate) text: String,
     hours: Hours,
     pub zone: TimeZone,
@@ -25,8 +25,9 @@ pub struct Schedule {
 impl Schedule {
     /// `None` for all hours.
     pub fn read(text: &str, zone: TimeZone) -> Result<Option<Self>, String> {
-        let hours = Hours::read(text)?;
-        Ok((!hours.is_always()).then(|| Self { text: wire::text::excerpt(text.trim()), hours, zone }))
+        let WrittenHours { hours, portable, .. } = WrittenHours::read(text)?;
+        let text = wire::text::excerpt(&input::pasted::plain(&portable));
+        Ok((!hours.is_always()).then_some(Self { text, hours, zone }))
     }
 
     pub fn contains(&self, at: UnixMicros) -> bool {
@@ -74,6 +75,12 @@ impl Schedule {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_standby_gets_a_spelling_that_earlier_releases_read() {
+        let schedule = Schedule::read("Mon-Fri 8-18, Sat 9-14", TimeZone::UTC).unwrap().unwrap();
+        assert_eq!(schedule.text, "Mon-Fri 08:00-18:00; Sat 09:00-14:00");
+    }
 
     #[test]
     fn hours_follow_the_clock_on_the_wall_through_both_changes_of_summer_time() {

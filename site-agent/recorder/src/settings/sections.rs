@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use archive::retention::plan::RetentionPolicy;
 use archive::settings::storage_limits;
-use input::secret;
+use input::hours::WrittenHours;
 use input::url::has_password_parameter;
+use input::{Noted, secret};
 use serde::Deserialize;
 use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Flag, Integer, Number, Secret, Text};
@@ -178,11 +179,14 @@ fn camera(
         check.problem(&format!("{path}.onvif_events"), NEEDS_ONVIF);
     }
     // The caller puts the site's zone in.
-    let read_hours = |text: &str| Schedule::read(text, jiff::tz::TimeZone::UTC);
+    let read_hours = |text: &str| {
+        let value = Schedule::read(text, jiff::tz::TimeZone::UTC)?;
+        WrittenHours::read(text).map(|written| Noted { value, notes: written.doubts })
+    };
     let schedule = section
         .hours
         .as_ref()
-        .and_then(|hours| check.parsed(&format!("{path}.hours"), &hours.0, read_hours)?);
+        .and_then(|hours| check.noted(&format!("{path}.hours"), &hours.0, read_hours)?);
     let card = check.flag(section.card, section.onvif.is_some() && !single_session);
     if card && section.onvif.is_none() {
         check.problem(&format!("{path}.card"), NEEDS_ONVIF);

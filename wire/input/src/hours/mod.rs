@@ -1,0 +1,117 @@
+//! Hours of the week, as people write them: `Mon-Fri 18:00-08:00; Sat, Sun`.
+
+mod grammar;
+mod period;
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+
+use jiff::civil::DateTime;
+
+use grammar::Parsed;
+pub use period::Period;
+use period::{DAY, WEEK, minute_of_week};
+
+const BYTES_MAX: usize = 200;
+const EXAMPLE: &str = "write, for example, \"18:00-08:00; Sat, Sun\" or \"except Mon-Fri 08:00-18:00\"";
+
+/// A part of the week, as ranges of minutes since Monday 00:00. They are in order, apart from each other, and at least one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hours(Vec<Range<u16>>);
+
+/// Hours, together with what their text tells beyond them.
+#[derive(Clone, Debug)]
+pub struct WrittenHours {
+    pub hours: Hours,
+    /// The periods that the text names, or with `except`, those that it leaves.
+    pub periods: Vec<Period>,
+    /// The text to store and send. Release 0.5.0 reads it as the same hours. It is the typed one if that release can read that.
+    pub portable: String,
+    /// Remarks on what the writer may not have meant. Each continues a sentence about the key.
+    pub doubts: Vec<String>,
+}
+
+impl WrittenHours {
+    /// Reads hours. A time that passes midnight belongs to the day on which it begins. The error continues a sentence about the key.
+    pub fn read(typed: &str) -> Result<Self, String> {
+        if typed.len() > BYTES_MAX {
+            return Err(format!("is longer than {BYTES_MAX} bytes"));
+        }
+        let Parsed { periods, is_inverse, is_newer_spelling, doubts } =
+            Parsed::of(typed).map_err(|why| format!("{why}; {EXAMPLE}"))?;
+        let named = joined(&periods);
+        let hours = Hours(if is_inverse && !named.is_empty() { rest_of_week(&named) } else { named });
+        if hours.0.is_empty() {
+            return Err(format!("has no hour at all; {EXAMPLE}"));
+        }
+        let portable = match is_newer_spelling {
+            true => format!("{}{}", if is_inverse { "except " } else { "" }, period::spell(&periods)),
+            false => typed.to_owned(),
+        };
+        if portable.len() > BYTES_MAX {
+            return Err(format!("is longer than {BYTES_MAX} bytes once its times are written as HH:MM"));
+        }
+        let periods = if is_inverse { hours.day_by_day() } else { periods };
+        Ok(Self { hours, periods, portable, doubts })
+    }
+}
+
+impl Hours {
+    /// Reads hours as [`WrittenHours::read`] does.
+    pub fn read(typed: &str) -> Result<Self, String> {
+        WrittenHours::read(typed).map(|written| written.hours)
+    }
+
+    pub fn is_always(&self) -> bool {
+        self.0.contains(&(0..WEEK))
+    }
+
+    pub fn contains(&self, local: DateTime) -> bool {
+        let minute = minute_of_week(local);
+        self.0.iter().any(|range| range.contains(&minute))
+    }
+
+    pub fn includes(&self, other: &Self) -> bool {
+        other
+            .0
+            .iter()
+            .all(|part| self.0.iter().any(|whole| whole.start <= part.start && part.end <= whole.end))
+    }
+
+    /// Returns words such as `48 of 168 hours a week`. Tenths are rounded down, so that only all hours are 168.
+    pub fn share_of_week(&self) -> String {
+        let minutes: u16 = self.0.iter().map(|range| range.end - range.start).sum();
+        format!("{} of {} hours a week", f64::from(minutes / 6) / 10.0, WEEK / 60)
+    }
+
+    fn day_by_day(&self) -> Vec<Period> {
+        let on_day = |range: &Range<u16>, day: u16| {
+            let from = range.start.max(day * DAY);
+            let to = range.end.min((day + 1) * DAY);
+            let days = std::array::from_fn(|other| other == usize::from(day));
+            (from < to).then_some(Period { days, from: from % DAY, to: to % DAY })
+        };
+        self.0.iter().flat_map(|range| (0..7).filter_map(move |day| on_day(range, day))).collect()
+    }
+}
+
+/// Returns the minutes of the periods, in order and apart from each other.
+fn joined(periods: &[Period]) -> Vec<Range<u16>> {
+    let mut ranges: Vec<_> = periods.iter().flat_map(|period| period.ranges()).collect();
+    ranges.sort_by_key(|range| range.start);
+    ranges.dedup_by(|next, before| {
+        let touches = next.start <= before.end;
+        if touches {
+            before.end = before.end.max(next.end);
+        }
+        touches
+    });
+    ranges
+}
+
+fn rest_of_week(ranges: &[Range<u16>]) -> Vec<Range<u16>> {
+    let starts = [0].into_iter().chain(ranges.iter().map(|range| range.end));
+    let ends = ranges.iter().map(|range| range.start).chain([WEEK]);
+    starts.zip(ends).map(|(start, end)| start..end).filter(|range| !range.is_empty()).collect()
+}

@@ -1,0 +1,114 @@
+mod released;
+
+use super::*;
+
+#[test]
+fn all_ways_to_write_the_same_hours_are_equal() {
+    let expected = Hours::read("except Mon-Fri 08:00-18:00").unwrap();
+    for text in [
+        "Mon-Fri 0:00-8:00, 18:00-24:00; Sat, Sun",
+        " daily 6pm – 8am; SATURDAY to sunday; ",
+        "Su-Fr: 18:00-08:00; Sa.-Su.",
+        "except mo,tu,, we-fr: 8.00–18.00",
+        "Mon-Fri 0-8, 18-24, Sat, Sun",
+    ] {
+        assert_eq!(Hours::read(text).unwrap(), expected, "{text}");
+    }
+    let always = Hours::read("Always").unwrap();
+    assert!(
+        always.is_always()
+            && always.includes(&expected)
+            && !expected.includes(&always)
+            && !expected.is_always()
+    );
+}
+
+#[test]
+fn a_night_belongs_to_the_day_on_which_it_begins() {
+    let hours = Hours::read("Sun 22:00-06:00").unwrap();
+    let times = [
+        "2026-11-22T05:00",
+        "2026-11-22T21:59:59",
+        "2026-11-22T22:00",
+        "2026-11-23T05:59:59",
+        "2026-11-23T06:00",
+    ];
+    assert_eq!(times.map(|time| hours.contains(time.parse().unwrap())), [false, false, true, true, false]);
+}
+
+#[test]
+fn a_mistake_is_named() {
+    for (text, cause) in [
+        ("", "no hour"),
+        ("except", "no hour"),
+        ("except always", "no hour"),
+        ("Mon-Fry", "`fry`"),
+        ("T 8:00-9:00", "`t`"),
+        ("25:00-26:00", "`25:00-26:00`"),
+        ("Mon- 8:00-9:00", "``"),
+        ("8.5-18", "`8.5-18`"),
+        ("Mon 18:00", "`18:00`"),
+        ("8:00-18:00, Mon-Fri", "days after a time"),
+        ("Mon-Fri 9-5", "09:00-17:00 or 09:00-05:00"),
+        ("1-5pm", "am or pm at both ends"),
+        ("mo 1-2; tu 1-2; ".repeat(12).as_str(), "HH:MM"),
+    ] {
+        assert!(Hours::read(text).unwrap_err().contains(cause), "{text}");
+    }
+}
+
+#[test]
+fn a_newer_spelling_is_passed_on_in_the_released_one() {
+    for (typed, portable) in [
+        ("Mon-Fri 8-18, Sat 9-14", "Mon-Fri 08:00-18:00; Sat 09:00-14:00"),
+        ("except mo, we-fr 8-12, 14-24, sa, su", "except Mon, Wed-Fri 08:00-12:00, 14:00-24:00; Sat-Sun"),
+        ("8.00-18.00", "08:00-18:00"),
+        ("22-6", "22:00-06:00"),
+        ("24/7", "always"),
+        ("Sun 8:00-8:00", "Sun 08:00-24:00; Mon 00:00-08:00"),
+        ("Sun 24:00-6:00", "Sun 00:00-06:00"),
+        ("su 8am – 6pm", "su 8am – 6pm"),
+    ] {
+        assert_eq!(WrittenHours::read(typed).unwrap().portable, portable);
+    }
+}
+
+#[test]
+fn release_0_5_0_reads_what_is_passed_on_alike_and_its_texts_stay_as_they_are() {
+    let days = ["", "daily ", "Sun ", "sa-tu: ", "mo., we, ", "mo,,we ", "mo:-we ", ", "];
+    let clocks = ["0:00", "24:00", "8:30", "8.30", "8", "6pm", "18:00:00"];
+    let mut times = vec![String::new(), "24/7".to_owned()];
+    times.extend(clocks.iter().flat_map(|from| clocks.map(|to| format!("{from}-{to}"))));
+    let rules: Vec<_> = times.iter().flat_map(|time| days.map(|days| format!("{days}{time}"))).collect();
+    let mut respelt = 0;
+    for pattern in ["@", "except @", "@; Thu", "@, Thu 9:00-14:00", "@, 20:00-21:00"] {
+        for typed in rules.iter().map(|rule| pattern.replace('@', rule)) {
+            let is_released = released::half_hours(&typed).is_some();
+            let Ok(WrittenHours { hours, periods, portable, .. }) = WrittenHours::read(&typed) else {
+                assert!(!is_released, "`{typed}` is refused now");
+                continue;
+            };
+            let is_within = |minute| hours.0.iter().any(|range| range.contains(&minute));
+            let meant = (0..WEEK).step_by(30).map(is_within).collect();
+            assert_eq!(released::half_hours(&portable), Some(meant), "`{typed}` as `{portable}`");
+            assert_eq!(portable == typed, is_released, "`{typed}` as `{portable}`");
+            assert_eq!(joined(&periods), hours.0, "{typed}");
+            respelt += usize::from(!is_released);
+        }
+    }
+    assert!(respelt > 500, "{respelt}");
+}
+
+#[test]
+fn a_day_that_lasts_until_the_next_morning_is_pointed_out_and_a_night_is_not() {
+    let written = WrittenHours::read("except Mon-Sat 9:00-5:00").unwrap();
+    assert_eq!(written.hours.share_of_week(), "48 of 168 hours a week");
+    assert_eq!(
+        written.doubts,
+        ["has `9:00-5:00`, which lasts until the next morning (to end on the same day, write 09:00-17:00)"]
+    );
+    for text in ["18:00-08:00", "9am-5am", "9:00-0:00", "9:00-11:00"] {
+        assert!(WrittenHours::read(text).unwrap().doubts.is_empty(), "{text}");
+    }
+    assert_eq!(Hours::read("except Mon 3:00-3:01").unwrap().share_of_week(), "167.9 of 168 hours a week");
+}
