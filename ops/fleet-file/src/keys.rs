@@ -9,6 +9,7 @@ use catalog::settings_check::{
     EVENT_MARGIN_S_MAX, KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE, STREAM_MBIT_RANGE,
     check_event_kinds, check_motion_masks, check_quirks,
 };
+use input::hours::WrittenHours;
 use input::url::{self, UrlError};
 use jiff::tz::TimeZone;
 use wire::ReplicationMode;
@@ -38,7 +39,8 @@ pub(crate) const FOOTAGE: &[&str] = &[
 /// Besides [`FOOTAGE`].
 pub(crate) const SETTINGS: &[&str] =
     &["time_zone", "hub_keep_days_max", "hub_keep_gb_max", "rate_mbit_max", "tier", "priority", "encrypt"];
-/// Settings that are no columns of a sheet, since existing sheets may have such a column for another purpose.
+/// Settings that are no columns of a sheet, since existing sheets may have such a column for another purpose. Every new key
+/// belongs here.
 pub(crate) const ONLY_IN_TOML: &[&str] = &["uplink_mbit"];
 pub(crate) const CAMERA: &[&str] =
     &["name", "url", "sub_url", "onvif", "rate_mbit", "audio", "priority", "single_session", "transport"];
@@ -96,10 +98,7 @@ pub(crate) fn set_footage(footage: &mut FootageSettings, key: &str, value: Value
         "events_posted" => footage.events_posted = Some(value.flag()?),
         "motion_sensitivity" => footage.motion_sensitivity = Some(value.word(&MotionSensitivity::NAMES)?),
         "metadata" => footage.metadata = Some(value.flag()?),
-        "hours" => {
-            footage.hours =
-                Some(value.text().and_then(|text| input::hours::Hours::read(&text).map(|_| text))?)
-        }
+        "hours" => footage.hours = Some(WrittenHours::read(value.long_text()?)?.portable),
         "card" => footage.card = Some(value.flag()?),
         "sub_rate_mbit" => footage.sub_rate_mbit = Some(value.decimal(STREAM_MBIT_RANGE)?),
         "quirks" => footage.quirks = Some(quirks(value)?),

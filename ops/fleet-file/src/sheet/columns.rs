@@ -7,6 +7,8 @@ use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, SETTINGS};
 use crate::partner::PARTNER;
 
 const HEADER_BYTES_MAX: usize = 200;
+/// The keys that have become columns in release 0.5.0. An older sheet may have such a column, or one like it, for another purpose.
+const LATE_KEYS: &[&str] = &["hours", "encrypt"];
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Column {
@@ -89,6 +91,11 @@ impl Column {
         ["label", "labels"].contains(&prefix).then(|| Self::label(name))
     }
 
+    /// Whether release 0.4.0 didn't read this column.
+    pub(super) fn is_late(&self) -> bool {
+        matches!(self, Self::OfFootage(key) | Self::OfSite(key) if LATE_KEYS.contains(key))
+    }
+
     pub(super) fn site_name() -> Self {
         Self::Label(FleetSite::NAME.to_owned())
     }
@@ -141,10 +148,21 @@ pub struct ColumnChoices {
     pub ignored: Vec<String>,
 }
 
-/// Short names resemble too many words: `date` is not `name`, and `size` is not `site`.
+/// Returns the key that an unknown header must be a misspelling of.
 pub(super) fn misspelt(name: &str) -> Option<&'static str> {
-    let known = [CAMERA, LOGIN, FOOTAGE, SETTINGS, &["camera", "password", "camera_networks"]].concat();
+    let mut known = [CAMERA, LOGIN, FOOTAGE, SETTINGS, &["camera", "password", "camera_networks"]].concat();
+    known.retain(|key| !LATE_KEYS.contains(key));
+    closest_key(name, &known)
+}
+
+/// Returns the key that an unknown header resembles, although it may well be a word of its own, as `Encrypted` is.
+pub(super) fn resembled(name: &str) -> Option<&'static str> {
+    closest_key(name, LATE_KEYS)
+}
+
+/// Short names resemble too many words: `date` is not `name`, and `size` is not `site`.
+fn closest_key(name: &str, known: &[&'static str]) -> Option<&'static str> {
     let squeezed: Vec<_> = known.iter().map(|key| key.replace('_', "")).collect();
     let meant = keys::closest(name, squeezed.iter().map(String::as_str).filter(|key| key.len() > 4))?;
-    known.into_iter().find(|key| key.replace('_', "") == meant)
+    known.iter().copied().find(|key| key.replace('_', "") == meant)
 }

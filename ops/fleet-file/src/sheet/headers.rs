@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use wire::text::excerpt;
 
-use super::columns::{Column, ColumnChoices, NEEDED, misspelt, spare_meaning, squeezed};
+use super::columns::{Column, ColumnChoices, NEEDED, misspelt, resembled, spare_meaning, squeezed};
 use super::name_column::{NameCells, is_of_sites};
 use super::row::Row;
 use crate::keys;
@@ -155,7 +155,10 @@ impl Headings {
                             "the column `{shown}` is unknown; did you mean `{meant}`? If not, give --ignore"
                         ),
                     ),
-                    None => unknown.push(format!("`{shown}`")),
+                    None => unknown.push(match resembled(name) {
+                        Some(key) => format!("`{shown}` (only `{key}` would be)"),
+                        None => format!("`{shown}`"),
+                    }),
                 }
                 continue;
             };

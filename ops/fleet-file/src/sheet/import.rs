@@ -9,7 +9,7 @@ use input::Noted;
 use super::columns::{Column, ColumnChoices};
 use super::grid::{Grid, Header};
 use super::sites::{Collector, Found};
-use super::{headers, text};
+use super::{effects, headers, text};
 use crate::mistakes::{Findings, Mistakes};
 use crate::model::{self, CameraPath, FleetFile, FleetSize, PasswordSource};
 use crate::networks;
@@ -101,6 +101,8 @@ pub(crate) fn read(
 
     let mut file = FleetFile { passwords: found.sources, ..FleetFile::default() };
     file.fleet.sites = found.sites.into_iter().map(|draft| draft.finish(findings)).collect();
+    // These come first, since only the first notes are shown.
+    findings.notes.splice(0..0, effects::warnings(&header, &columns, &file));
     for (outcome, ids) in networks::propose(&mut file.fleet.sites) {
         let shown = ids[..ids.len().min(NAMED_MAX)].join(", ");
         let more = (ids.len() > NAMED_MAX).then(|| format!(" and {} more", ids.len() - NAMED_MAX));

@@ -109,6 +109,10 @@ impl Collector<'_> {
                 Ok(doubts) => doubts
                     .iter()
                     .for_each(|doubt| self.findings.note(row.line, format!("{}: {doubt}", name()))),
+                Err(why) if column.is_late() => {
+                    let advice = "if the column means something else, give --ignore";
+                    self.findings.mistake(row.line, format!("{0} {why}; {advice} '{0}'", name()));
+                }
                 Err(why) => self.findings.mistake(row.line, format!("{} {why}", name())),
             }
         }

@@ -1,3 +1,4 @@
+mod other_purposes;
 mod usual;
 
 use api::fleet::{CAMERAS_MAX, SITES_MAX};
