@@ -118,6 +118,8 @@ impl<'a> Process<'a> {
 
     /// Gives it the video that waits, then the end of its input, and a moment to exit.
     pub(crate) async fn finish(&mut self) {
+        // Its last lines may continue open events, so a lack of video must not end those meanwhile.
+        self.last_video = clock::now();
         let finishing = async {
             loop {
                 if self.feed.pending().is_empty() {

@@ -195,6 +195,8 @@ impl Supervisor {
         tracing::debug!(%site, %stream, module = name, "a module has started");
         let held = self.context.host.relief().held();
         let is_held = || !self.context.is_standby && held.borrow().contains(stream.camera());
+        // The built-in module judges whole seconds of its video, and a second across a pause would have one time for both sides.
+        let ends_with_video = name == MOTION;
         let (mut stopping_since, mut given) = (None, clock::now());
         let ending = loop {
             // If the recording has ended, no keyframe follows.
@@ -218,6 +220,7 @@ impl Supervisor {
                     }
                     false => break Ending::Restart(Some(fragment)),
                 },
+                () = tokio::time::sleep_until((given + silence_max).into()), if ends_with_video => break Ending::Restart(None),
                 stepped = process.step() => if let Err(why) = stepped {
                     break Ending::Failed(why);
                 },

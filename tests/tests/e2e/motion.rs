@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, play, site};
+use jiff::Timestamp;
 use serde_json::Value;
 use testbed::rig::{CameraPlan, eventually};
 
@@ -22,6 +23,7 @@ fn watch_a_film(story: impl FnOnce(&mut Scene, &Path) -> anyhow::Result<()>) {
     play(&[site("shop-1", vec![CameraPlan::new("door", spec)])], &QUICK, |scene| {
         scene.rig.sites[0]
             .change(|text| text.replace("id = \"door\"\n", "id = \"door\"\nmotion = true\n"))?;
+        scene.rig.sites[0].change(|text| text.replace("#time_zone =", "time_zone ="))?;
         scene.start()?;
         scene.await_recorded(Side::Site, 0, wire::clock::wall(), 2.0)?;
         story(scene, &film)
@@ -59,6 +61,42 @@ fn movement_is_an_event_at_its_time_and_place_and_a_covered_camera_is_a_problem(
         })?;
         show(film, 1, |_| picture(room))?;
         await_tampered(scene, false)?;
+        scene.rig.stop()
+    });
+}
+
+#[test]
+fn movement_at_the_start_of_the_hours_is_dated_after_the_pause() {
+    watch_a_film(|scene, film| {
+        let shop = &scene.rig.sites[0];
+        let walk_on = || show(film, 30 * FPS, |number| picture(|x, y| walk(number % (6 * FPS), x, y)));
+        let await_movement = |is_ongoing: bool| {
+            eventually(&format!("somebody moves: {is_ongoing}"), PATIENCE, || {
+                let events = events(scene, Side::Site, "kind=motion")?;
+                ensure!(events.iter().any(|event| event["ongoing"] == true) == is_ongoing, "{events:#?}");
+                Ok(events)
+            })
+        };
+        let in_three_days = wire::clock::wall() + Duration::from_secs(3 * 24 * 3600);
+        let hours = format!("hours = \"{}\"\n", Timestamp::from_microsecond(in_three_days.0)?.strftime("%a"));
+        walk_on()?;
+        await_movement(true)?;
+        shop.change(|text| text.replace("motion = true\n", &format!("motion = true\n{hours}")))?;
+        shop.signal("HUP")?;
+        await_movement(false)?;
+        ensure!(shop.get("/status")?["streams"]["door/main"]["state"] == "not_scheduled");
+
+        walk_on()?;
+        let resumed = wire::clock::wall().0;
+        shop.change(|text| text.replace(&hours, ""))?;
+        shop.signal("HUP")?;
+        for event in await_movement(true)? {
+            let is_on_one_side = match event["ongoing"] == true {
+                true => event["start_us"].as_i64() > Some(resumed),
+                false => event["end_us"].as_i64() < Some(resumed),
+            };
+            ensure!(is_on_one_side, "the hours began at {resumed}: {event:#}");
+        }
         scene.rig.stop()
     });
 }
