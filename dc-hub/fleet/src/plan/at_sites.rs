@@ -22,6 +22,7 @@ pub(super) fn notes(planned: &Planned, known: &Knowledge, new_floor: Duration) -
         let (site, id) = (Present::of(state, &change.site), &change.site);
         let before = state.fleet().site_settings(id).map_or(&none, |(_, settings)| settings);
         let after = change.plan.as_ref().map_or(&none, |plan| &plan.resolved.site);
+        note_hours(before, after, id.as_str(), &mut notes);
         let applied = known.links.get(id).and_then(|link| link.outlook.retention.as_ref());
         let ([was, is], hours) = ([before, after].map(SiteKeep::of), SiteHours::of(after));
         if site.has_joined() && (was.keeps_more_than(&is) || SiteHours::of(before).records_more_than(&hours))
@@ -69,7 +70,28 @@ pub(super) fn notes(planned: &Planned, known: &Knowledge, new_floor: Duration) -
             );
         }
     }
+    for profile in planned.parts.iter().flat_map(|part| part.profiles.iter().flatten()) {
+        let before = state.fleet().profiles().iter().find(|stored| stored.name == profile.name);
+        let before = before.map_or(&none, |stored| &stored.settings.site);
+        note_hours(before, &profile.settings.site, &format!("profile {}", profile.name), &mut notes);
+    }
     notes
+}
+
+/// Says how much of the week the changed hours of a site or profile record, and what may be a slip in them.
+fn note_hours(before: &SiteSettings, after: &SiteSettings, owner: &str, notes: &mut Notes) {
+    let [old, new] = [before, after].map(SiteHours::of);
+    let with_own_hours =
+        before.cameras.iter().chain(&after.cameras).filter(|(_, camera)| camera.hours.is_some());
+    let cameras: BTreeSet<_> = with_own_hours.map(|(id, _)| Some(id.as_str())).chain([None]).collect();
+    for camera in cameras.into_iter().filter(|camera| old.of_camera(*camera) != new.of_camera(*camera)) {
+        let Some(written) = new.written(camera) else { continue };
+        let name = camera.map_or_else(|| owner.to_owned(), |camera| format!("{owner}/{camera}"));
+        notes.add(format!("each of these records {}", written.hours.share_of_week()), &name);
+        for doubt in written.doubts {
+            notes.add(format!("the key `hours` {doubt}"), &name);
+        }
+    }
 }
 
 fn other_limit(
