@@ -7,12 +7,15 @@ use std::time::Duration;
 use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::{ENTRY_DELAY_MAX, RecorderRun, RunEndReason, TAKEOVER_WITHIN};
+use crate::store::extent::ExtentKind;
 use crate::store::ledger_ending::LedgerEnding;
 pub use crate::store::ledger_ending::{CAMERA_REMOVED, FORECAST, STOPPED};
 use crate::store::{ArchiveReader, LedgerRecord, Result};
 
 /// How many entries to search backwards for the last segment or gap; there may be other events after it.
 const LOOK_BACK: u64 = 512;
+/// How long before a ledger's latest entry to search for the last segment or gap, if too many entries follow that.
+const RECENT: Duration = Duration::from_secs(600);
 /// When a recorder is stopped, its streams write their last entries within this time.
 const STOPPING: Duration = Duration::from_secs(10);
 
@@ -158,10 +161,14 @@ impl<'a> SiteRunIndex<'a> {
         if !words.by_recorder && ledger.next > 0 && is_silent && !self.begins_with_recorder(ledger)? {
             return Ok(None);
         }
-        // Without a segment or gap, the run explains nothing yet. If there may be one further back, use the
-        // time of its latest event.
-        let nothing = if ledger.next > LOOK_BACK { ledger.last } else { ledger.opened };
-        let last = words.last_us.map_or(nothing, UnixMicros).max(ledger.opened);
+        let last = match words.last_us {
+            Some(last_us) => UnixMicros(last_us),
+            // There may be a segment or gap further back. If it isn't recent, use the time of the latest event.
+            None if ledger.next > LOOK_BACK => self.recent_end(ledger)?.unwrap_or(ledger.last),
+            // Without a segment or gap, the run explains nothing yet.
+            None => ledger.opened,
+        };
+        let last = last.max(ledger.opened);
         // All streams of a run are stopped at the same time, so one that reports this also speaks for those
         // that couldn't.
         let others = match ledger.ended && ledger.by_site {
@@ -205,6 +212,16 @@ impl<'a> SiteRunIndex<'a> {
             (ending, next) = (earlier.followed_by(ending), first.0);
         }
         Ok(ending)
+    }
+
+    /// Finds the end of the last segment or gap by its time, since an import can put thousands of events after it.
+    fn recent_end(&self, ledger: &Ledger) -> Result<Option<UnixMicros>> {
+        let recent = (ledger.last - RECENT, ledger.last);
+        let extents = self.archive.extents((&self.site, &ledger.id.stream), recent)?;
+        let recorded = extents.iter().filter(|(origin, extent)| {
+            *origin == ledger.id.origin && !matches!(extent.kind, Some(ExtentKind::Deletion(_)))
+        });
+        Ok(recorded.map(|(_, extent)| extent.end()).max())
     }
 
     /// Was the ledger written by a recorder, although its last entries are all about deletions?
