@@ -124,6 +124,7 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
         .routes(needs(Right::Export, Reach::Site, routes!(still::save_still)))
         .routes(needs(Right::View, Reach::Site, routes!(events::list_events)))
         .routes(needs(Right::PostEvents, Reach::Site, routes!(intake::http::post_event)))
+        .routes(needs(Right::Operate, Reach::Site, routes!(intake::import::import_events)))
         .routes(needs(Right::View, Reach::AnySite, routes!(typed_events::search_events)))
         .routes(needs(Right::View, Reach::Site, routes!(typed_events::get_event_marks)))
         .routes(needs(Right::Export, Reach::Site, routes!(export::export)))

@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::{Extension, Json};
 use bytes::Bytes;
 use jiff::tz::TimeZone;
-use wire::{SiteId, StreamId};
+use wire::{SiteId, StreamId, UnixMicros};
 
 use super::request::{Arrival, Posting, id_of_key};
 use super::writer::{EventIntake, Submission};
@@ -49,8 +49,7 @@ pub(crate) async fn post_event(
                 .map_err(|error| ApiError::invalid(KEY_HEADER, error))?,
             None => EventId(wire::clock::seed()),
         };
-        let heard = || TimeZone::get(&shared.served.cameras.figures(&site).outlook.time_zone?).ok();
-        let posting = Posting::read(&body, &Arrival { at, zone: writer.own_zone().or_else(heard) });
+        let posting = Posting::read(&body, &arrival(&shared, &writer, &site, at));
         let posting = posting.map_err(|detail| ApiError::new(ErrorKind::InvalidRequest, detail))?;
         let new = Submission { site, streams, camera, id, source: source_of(&caller), posting };
         writer.commit(&shared.served.archive, &new)
@@ -60,8 +59,14 @@ pub(crate) async fn post_event(
     posted.map(|posted| (if posted.repeated { StatusCode::OK } else { StatusCode::CREATED }, Json(posted)))
 }
 
+/// Returns when a request has arrived, with the site's time zone if that is known here.
+pub(super) fn arrival(shared: &ApiState, intake: &EventIntake, site: &SiteId, at: UnixMicros) -> Arrival {
+    let heard = || TimeZone::get(&shared.served.cameras.figures(site).outlook.time_zone?).ok();
+    Arrival { at, zone: intake.own_zone().or_else(heard) }
+}
+
 /// The error names no other camera, since the caller may have no right to see them.
-fn streams_of(shared: &ApiState, site: &SiteId, camera: &str) -> Result<Vec<StreamId>, ApiError> {
+pub(super) fn streams_of(shared: &ApiState, site: &SiteId, camera: &str) -> Result<Vec<StreamId>, ApiError> {
     let main = StreamId::new(camera, "main").map_err(|error| ApiError::invalid("camera", error))?;
     if shared.is_partner_of(site) {
         let detail =
@@ -92,7 +97,7 @@ fn streams_of(shared: &ApiState, site: &SiteId, camera: &str) -> Result<Vec<Stre
     })
 }
 
-fn source_of(caller: &Caller) -> EventSource {
+pub(super) fn source_of(caller: &Caller) -> EventSource {
     let mut name = caller.name().strip_prefix("token ").unwrap_or(caller.name()).to_owned();
     while name.len() > NAME_BYTES_MAX {
         name.pop();

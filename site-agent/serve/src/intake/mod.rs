@@ -4,7 +4,9 @@
 //! are one event once they meet. If other senders use the same key for other events, their ids differ from the first one's only in
 //! the last bits, which follow from the content.
 
+mod fields;
 pub(crate) mod http;
+pub(crate) mod import;
 mod request;
 mod writer;
 

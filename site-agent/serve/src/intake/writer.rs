@@ -5,7 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use api::events::{EventId, EventRecord, EventSource, PostedEvent, RECORD_SECONDS_MAX, TypedEvent};
+use api::events::{
+    EventId, EventRecord, EventSource, ImportedEvents, PostedEvent, RECORD_SECONDS_MAX, RefusedEvent,
+    TypedEvent,
+};
 use archive::retention::TombstoneDestination;
 use archive::{Archive, ArchiveChange, ArchiveError};
 use jiff::tz::TimeZone;
@@ -20,10 +23,16 @@ use crate::http::error::{ApiError, ErrorKind};
 use crate::http::work_queue::WorkQueue;
 
 const SENDER_BURST: u64 = 300;
-/// Records of one camera. Those of a minute must not hide its last segment from a timeline, which looks back 512 entries. What one
-/// sender leaves is enough for the longest event.
+/// The posted records of one camera. Those of a minute must not hide its last segment from a timeline of release 0.5.0, which looks
+/// back 512 entries. What one sender leaves is enough for the longest event.
 const BURST: SharedLimit = SharedLimit::new("events", 370).for_one_caller(SENDER_BURST);
 const INTERVAL: Duration = Duration::from_millis(500);
+/// This is two of the longest journals, and no more than tills may post for one camera in 28 hours.
+const IMPORTER_BURST: u64 = 200_000;
+/// The imported records of one site.
+const IMPORT_BURST: SharedLimit = SharedLimit::new("imported events", 250_000).for_one_caller(IMPORTER_BURST);
+const IMPORT_INTERVAL: Duration = Duration::from_millis(100);
+const IMPORTS_WAITING_MAX: usize = 32;
 const WRITING_MAX: usize = 16;
 const WAITING_MAX: usize = 1000;
 const LOCKS: usize = 64;
@@ -42,12 +51,16 @@ pub struct EventIntake {
     /// Of a vault's ledgers, which have nothing but events.
     origin: OriginId,
     pub(super) queue: WorkQueue,
+    /// Lets one request of an import run at a time, so that a till's event waits for no more than that.
+    pub(super) imports: WorkQueue,
     /// By id. Held from the search for an earlier event until the commit.
     locks: [Mutex<()>; LOCKS],
     /// Held while a ledger is opened.
     opening: Mutex<()>,
     /// By camera. Unused ones aren't listed.
     quotas: Mutex<BTreeMap<(SiteId, String), SharedRate>>,
+    /// The quotas of imports, by site. Unused ones aren't listed.
+    import_quotas: Mutex<BTreeMap<SiteId, SharedRate>>,
     added: AtomicU64,
     repeated: AtomicU64,
     refused: AtomicU64,
@@ -65,9 +78,32 @@ pub(super) struct Submission {
     pub(super) posting: Posting,
 }
 
+/// What the archive lacks of an event.
+struct Addition {
+    id: EventId,
+    /// These are none if the archive has the whole event.
+    records: Vec<EventRecord>,
+    /// Whether an earlier request has sent the event.
+    repeated: bool,
+}
+
 impl Submission {
+    /// Looks for the event in the archive. The result holds for as long as the caller has the lock of its id.
+    fn addition(&self, archive: &Archive) -> Result<Addition, ApiError> {
+        let earlier = archive.typed_events_with_ids(&self.site, &self.camera, ids_beside(self.id))?;
+        if let Some(event) = earlier.iter().find(|event| self.posting.difference(event).is_none()) {
+            return Ok(Addition { id: event.id, records: Vec::new(), repeated: true });
+        }
+        match missing_records(archive, self, &earlier)? {
+            Some((id, records)) => Ok(Addition { id, records, repeated: true }),
+            None => {
+                self.free_id(&earlier).map(|id| Addition { id, records: self.records(id), repeated: false })
+            }
+        }
+    }
+
     fn records(&self, id: EventId) -> Vec<EventRecord> {
-        let Posting { details, start, end } = &self.posting;
+        let Posting { details, start, end, .. } = &self.posting;
         events::records_of(id, self.source.clone(), details.clone(), start.at, end.at)
     }
 
@@ -93,9 +129,11 @@ impl EventIntake {
             place,
             origin: archive::random_origin_id(),
             queue: WorkQueue::new("posted events", WRITING_MAX, WAITING_MAX),
+            imports: WorkQueue::new("imports of events", 1, IMPORTS_WAITING_MAX),
             locks: std::array::from_fn(|_| Mutex::default()),
             opening: Mutex::default(),
             quotas: Mutex::default(),
+            import_quotas: Mutex::default(),
             added: AtomicU64::default(),
             repeated: AtomicU64::default(),
             refused: AtomicU64::default(),
@@ -136,18 +174,58 @@ impl EventIntake {
 
     /// Blocks until the event is durable.
     pub(super) fn commit(&self, archive: &Archive, new: &Submission) -> Result<PostedEvent, ApiError> {
-        let Submission { site, camera, id, posting, .. } = new;
+        let Submission { site, camera, id, .. } = new;
         let _only_one = self.locks[id.0 as usize % LOCKS].lock();
-        let earlier = archive.typed_events_with_ids(site, camera, ids_beside(*id))?;
-        if let Some(event) = earlier.iter().find(|event| posting.difference(event).is_none()) {
-            return Ok(PostedEvent { event: event.clone(), repeated: true });
+        let Addition { id, records, repeated } = new.addition(archive)?;
+        if !records.is_empty() {
+            self.charge(new, records.len())?;
+            self.append(archive, new, &records)?;
         }
-        let (id, records, repeated) = match missing_records(archive, new, &earlier)? {
-            Some((id, records)) => (id, records, true),
-            None => new.free_id(&earlier).map(|id| (id, new.records(id), false))?,
-        };
-        self.charge(new, records.len())?;
-        let (ledger, at) = (self.ledger(archive, new)?, wire::clock::wall());
+        let event = archive.typed_event(site, camera, id)?;
+        let event = event
+            .ok_or_else(|| ApiError::internal("the event was written, but the index doesn't have it"))?;
+        Ok(PostedEvent { event, repeated, warnings: new.posting.warnings.clone() })
+    }
+
+    /// Commits the events of an import together, and blocks until they are durable. They are of one camera and sender, and have
+    /// different ids. An error in the list stands for an event that couldn't be read.
+    pub(super) fn commit_all(
+        &self,
+        archive: &Archive,
+        events: Vec<Result<Submission, ApiError>>,
+    ) -> Result<ImportedEvents, ApiError> {
+        let _all: Vec<_> = self.locks.iter().map(Mutex::lock).collect();
+        let mut imported = ImportedEvents::default();
+        let mut records = Vec::new();
+        let mut any_taken = None;
+        for (index, new) in events.into_iter().enumerate() {
+            match new.and_then(|new| Ok((new.addition(archive)?, new))) {
+                Ok((addition, new)) => {
+                    imported.added += usize::from(!addition.repeated);
+                    imported.repeated += usize::from(addition.repeated);
+                    records.extend(addition.records);
+                    any_taken = Some(new);
+                }
+                Err(error) if matches!(error.kind(), ErrorKind::InvalidRequest | ErrorKind::Conflict) => {
+                    imported.refused.push(RefusedEvent { index, detail: error.to_string() });
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        if let Some(new) = any_taken.filter(|_| !records.is_empty()) {
+            self.charge_import(&new, records.len())?;
+            self.append(archive, &new, &records)?;
+        }
+        self.added.fetch_add(imported.added as u64, Ordering::Relaxed);
+        self.repeated.fetch_add(imported.repeated as u64, Ordering::Relaxed);
+        self.refused.fetch_add(imported.refused.len() as u64, Ordering::Relaxed);
+        Ok(imported)
+    }
+
+    /// Writes records into the ledger of a submission's camera, and blocks until they are durable.
+    fn append(&self, archive: &Archive, new: &Submission, records: &[EventRecord]) -> Result<(), ApiError> {
+        let ledger = self.ledger(archive, new)?;
+        let at = wire::clock::wall();
         let append = |record: &EventRecord| ArchiveChange::Append {
             ledger: ledger.clone(),
             at,
@@ -157,10 +235,24 @@ impl EventIntake {
         for done in archive.submit_all_blocking(records.iter().map(append).collect()) {
             done.map_err(not_written)?;
         }
-        let event = archive.typed_event(site, camera, id)?;
-        let event = event
-            .ok_or_else(|| ApiError::internal("the event was written, but the index doesn't have it"))?;
-        Ok(PostedEvent { event, repeated })
+        Ok(())
+    }
+
+    fn charge_import(&self, new: &Submission, records: usize) -> Result<(), ApiError> {
+        let mut quotas = self.import_quotas.lock();
+        let now = wire::clock::now();
+        quotas.retain(|_, quota| !quota.is_unused(now));
+        let quota = quotas.entry(new.site.clone());
+        let quota = quota.or_insert_with(|| SharedRate::new(now, IMPORT_BURST, IMPORT_INTERVAL));
+        quota.take(now, &new.source.to_string(), records as u32).map_err(|_| {
+            let rate = IMPORT_INTERVAL.as_secs_f64().recip();
+            let detail = format!(
+                "site {} takes up to {IMPORTER_BURST} imported events of one sender at once, and then {rate} a second, which its \
+                 senders share; send these again later",
+                new.site
+            );
+            ApiError::new(ErrorKind::TooManyRequests, detail)
+        })
     }
 
     fn charge(&self, new: &Submission, records: usize) -> Result<(), ApiError> {
@@ -296,10 +388,21 @@ mod tests {
     }
 
     #[test]
+    fn an_import_beyond_the_quota_of_its_site_stores_nothing_and_leaves_posting_alone() {
+        let (_dir, archive, intake) = vault();
+        intake.charge_import(&alarm(1, 1), IMPORTER_BURST as usize).unwrap();
+        let hours = (1..=100).map(|id| Ok(alarm(id, 3600))).collect();
+        assert_eq!(intake.commit_all(&archive, hours).unwrap_err().kind(), ErrorKind::TooManyRequests);
+        assert!(!intake.commit(&archive, &alarm(1, 1)).unwrap().repeated);
+        let elsewhere = Submission { site: SiteId::new("shop-2").unwrap(), ..alarm(1, 1) };
+        assert_eq!(intake.commit_all(&archive, vec![Ok(elsewhere)]).unwrap().added, 1);
+    }
+
+    #[test]
     fn a_repeat_completes_an_event_that_a_crash_has_cut_short_but_makes_no_other_longer() {
         let (_dir, archive, intake) = vault();
         let cut = alarm(1, 150);
-        let Posting { details, start, end } = cut.posting.clone();
+        let Posting { details, start, end, .. } = cut.posting.clone();
         let first = events::records_of(cut.id, cut.source.clone(), details, start.at, end.at).remove(0);
         let (ledger, kind) = (intake.ledger(&archive, &cut).unwrap(), Kind::Event(first.to_entry()));
         archive.submit_blocking(ArchiveChange::Append { ledger, at: end.at, kind, file: None }).unwrap();

@@ -5,6 +5,7 @@
 mod audit_flood;
 mod audit_search;
 mod clip;
+mod event_import;
 mod event_search;
 mod export;
 mod forgery;

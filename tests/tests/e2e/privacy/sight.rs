@@ -39,7 +39,7 @@ const WITHOUT_FOOTAGE: &str = "getAbout getAuthority getAuthorityFile downloadAu
     downloadFromCaseLink saveStillFromCaseLink playFromCaseLink listNodes getDrain finishOpenid startOpenid listPairs \
     planNodeFailures listProblems getReport getReportCsv listRetention getRtspServer getScrub startScrub getSession \
     unlinkOwnAccount getOwnIdentity linkOwnAccount changeOwnPassword offerSecondFactor enrolSecondFactor signIn listSilences \
-    addSilence endSilence listSites removeAccessCode createAccessCode changeSite getCoverage postEvent fetchFootage \
+    addSilence endSilence listSites removeAccessCode createAccessCode changeSite getCoverage postEvent importEvents fetchFootage \
     getSegmentHeader listSiteHolds placeHold releaseHold getLabels getBacklog getSiteScrub startSiteScrub getSiteSettings \
     explainSite getStatus storeStatus stopVerifications listVerifications verifyStore useAdminLink listAuditRecords \
     listApprovals askForApproval approve endApproval";

@@ -163,6 +163,7 @@ fn evidence(sweep: &mut Sweep, stage: &Stage) -> anyhow::Result<()> {
     sweep.name("id", &fetch["id"]);
     sweep.does("cancelFetch", nothing);
     sweep.does("postEvent", &json!({ "kind": "sale", "text": "nothing" }));
+    sweep.does("importEvents", &json!({ "events": [{ "key": "1", "event": { "kind": "sale" } }] }));
     sweep.does("placeHold", &stage.hold());
     for hold in sweep.thief.get("/holds")?["holds"].as_array().context("no holds")? {
         sweep.name("hold", &hold["hold"]);

@@ -3,6 +3,7 @@
 mod area;
 mod detectors;
 mod fields;
+mod import;
 mod posted;
 mod record;
 mod search;
@@ -10,6 +11,7 @@ mod search;
 pub use area::*;
 pub use detectors::*;
 pub use fields::*;
+pub use import::*;
 pub use posted::*;
 pub use record::*;
 pub use search::*;
