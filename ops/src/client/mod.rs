@@ -390,8 +390,9 @@ impl Client {
         if error.is(ErrorKind::CodeNeeded) {
             return CodeNeeded.into();
         }
-        let kind =
-            [ErrorKind::InvalidRequest, ErrorKind::TooManyRequests].into_iter().find(|kind| error.is(*kind));
+        let kind = [ErrorKind::InvalidRequest, ErrorKind::Forbidden, ErrorKind::TooManyRequests]
+            .into_iter()
+            .find(|kind| error.is(*kind));
         let is_unknown_path =
             error.is(ErrorKind::NotFound) && error.detail.contains("is not part of the API");
         let message = match &self.token {

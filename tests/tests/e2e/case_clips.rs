@@ -22,9 +22,12 @@ fn a_journal_is_imported_once_and_its_refund_is_in_a_case_whose_footage_is_fetch
         let at = |seconds| rfc3339(began + Duration::from_secs(seconds));
         let rows = ["Refund;51,50;7", "Refund;9,00;7", "Refund;9,00;7", "Refund;70,00;8"]
             .map(|row| format!("{};{row}\r\n", at(2)));
-        std::fs::write(&journal, format!("\u{feff}Time;Type;Total;Cashier\r\n{}", rows.concat()))?;
+        std::fs::write(&journal, format!("\u{feff}Time;Event Type;Total;Cashier\r\n{}", rows.concat()))?;
         for (added, repeated) in [(4, 0), (0, 4)] {
-            let done = hub.holdfast(&format!("events shop-1/till --import {}", journal.display()))?;
+            let file = journal.display();
+            let done =
+                hub.holdfast(&format!("events shop-1/till --import {file} --column event_type=kind"))?;
+            ensure!(done["columns"][1]["meaning"] == "kind" && done["warnings"] == json!([]), "{done}");
             ensure!(done["added"] == added && done["repeated"] == repeated, "{done}");
         }
         eventually("one refund is found", PATIENCE, || {

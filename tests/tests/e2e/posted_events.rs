@@ -96,6 +96,25 @@ fn followed(
     line?.context("the event wasn't followed")
 }
 
+/// The till's token imports the first rows one by one, and an operator all of them in bulk, far beyond a till's burst.
+fn import_journal(till: Till<'_>, journal: &Path, token_file: &Path) -> anyhow::Result<()> {
+    let at = api::footage::rfc3339(wire::clock::wall());
+    let write = |rows: usize| {
+        let rows: String = (0..rows).map(|number| format!("{at},void,{number}\n")).collect();
+        std::fs::write(journal, format!("time,kind,receipt\n{rows}"))
+    };
+    let arguments = format!("events shop-1/till-1 --import {}", journal.display());
+    write(2)?;
+    let mut command = Command::new(programs::sibling_binary("holdfast")?);
+    command.args(arguments.split(' ')).args(["--at", &till.daemon.url(), "--token-file"]).arg(token_file);
+    let output = till.daemon.beside_api(|| Ok(command.env("HOLDFAST_CA", till.authority).output()?))?;
+    ensure!(output.status.success(), "{output:?}");
+    write(1000)?;
+    let done = till.daemon.holdfast(&arguments)?;
+    ensure!(done["added"] == 998 && done["repeated"] == 2, "{done}");
+    Ok(())
+}
+
 #[test]
 fn a_sale_is_one_event_wherever_and_however_often_it_is_posted() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
@@ -156,6 +175,8 @@ fn a_sale_is_one_event_wherever_and_however_often_it_is_posted() {
             listed["events"][0]["origin"].is_string() && listed["typed_events"][3]["kind"] == "sale",
             "{listed:#}"
         );
+
+        import_journal(at_site, scene.file("journal.csv").as_path(), &file)?;
 
         let hour = r#"{"kind": "alarm", "start": "-1h", "end": "now"}"#;
         let statuses =

@@ -46,7 +46,7 @@ impl<'a> Grid<'a> {
     /// The header is the row with the most known names, at least two, with whichever separator.
     pub(super) fn open(
         text: &'a str,
-        known_names: fn(&[String]) -> usize,
+        known_names: impl Fn(&[String]) -> usize,
         needed: &str,
     ) -> Result<(Self, Header), Mistakes> {
         let stated = match text.lines().next().unwrap_or_default().trim_matches(['"', ' ']).as_bytes() {

@@ -1,6 +1,7 @@
 //! Spreadsheets that were saved as CSV.
 
 mod columns;
+mod effects;
 mod grid;
 mod headers;
 mod ids;
@@ -17,7 +18,10 @@ mod text;
 pub use columns::ColumnChoices;
 pub(crate) use import::read;
 pub use import::{ImportOptions, Imported, import};
-pub use journal::{DateOrder, DecimalMark, JournalEntry, JournalOptions, read_journal};
+pub use journal::{
+    ColumnChoice, DateOrder, DecimalMark, Journal, JournalColumn, JournalEntry, JournalOptions, Meaning,
+    read_journal,
+};
 
 /// One line of CSV. A cell that a spreadsheet would take for a formula gets an apostrophe before it.
 pub fn csv_line(cells: &[&str]) -> String {

@@ -1,22 +1,19 @@
 //! `holdfast events CAMERA --import FILE`: the journal of a till that can't post its events.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use anyhow::{Context, anyhow, ensure};
-use api::error::ErrorKind;
-use api::events::{NewEvent, PostedEvent};
+use anyhow::anyhow;
+use api::events::NewEvent;
 use api::status::human;
-use fleet_file::sheet::{DateOrder, DecimalMark, JournalEntry, JournalOptions, read_journal};
+use fleet_file::sheet::{
+    ColumnChoice, DateOrder, DecimalMark, Journal, JournalColumn, JournalOptions, read_journal,
+};
 use serde::Serialize;
+use serde_json::{Value, json};
 
-use crate::client::{ApiError, Client, clean};
-use crate::commands::{bar, print_answer};
-
-/// The pace at which a camera takes events after a burst.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
-const RETRIES_MAX: u32 = 240;
+use super::upload::{Uploaded, upload};
+use crate::client::{Client, clean};
+use crate::commands::print_answer;
 
 #[derive(clap::Args, Clone, Debug)]
 #[command(next_help_heading = "Importing a journal")]
@@ -27,6 +24,9 @@ pub(super) struct ImportArgs {
     /// Only show how the file is read
     #[arg(long, requires = "import")]
     pub(super) dry_run: bool,
+    /// Read a column as date, time, am-pm, zone, kind, text or field, or ignore it: 'Event Type=kind'; can be repeated
+    #[arg(long = "column", requires = "import", value_name = "HEADER=MEANING")]
+    columns: Vec<ColumnChoice>,
     /// The file's encoding, such as windows-1252 [default: guessed]
     #[arg(long, requires = "import")]
     encoding: Option<String>,
@@ -38,16 +38,25 @@ pub(super) struct ImportArgs {
     date_order: Option<String>,
 }
 
-#[derive(Default, Serialize)]
-struct Imported {
-    added: usize,
-    repeated: usize,
-    refused: usize,
+/// The result for `--json`, with how the journal was read.
+#[derive(Serialize)]
+struct Report<'a, T> {
+    #[serde(flatten)]
+    result: T,
+    columns: Vec<Value>,
+    warnings: &'a [String],
+}
+
+impl<'a, T> Report<'a, T> {
+    fn of(journal: &'a Journal, result: T) -> Self {
+        let column = |JournalColumn { header, meaning, field, .. }: &JournalColumn| json!({ "header": header, "meaning": meaning.name(), "field": field });
+        Self { result, columns: journal.columns.iter().map(column).collect(), warnings: &journal.warnings }
+    }
 }
 
 impl ImportArgs {
-    /// `kind` is that of rows without one.
-    pub(super) fn read(&self, file: &Path, kind: Option<&String>) -> anyhow::Result<Vec<JournalEntry>> {
+    /// Reads the journal, and says how. `kind` is that of rows without one.
+    pub(super) fn read(&self, file: &Path, kind: Option<&String>) -> anyhow::Result<Journal> {
         let options = JournalOptions {
             encoding: self.encoding.clone(),
             decimal_mark: self
@@ -59,87 +68,42 @@ impl ImportArgs {
                 .as_ref()
                 .map(|order| if order == "dmy" { DateOrder::DayFirst } else { DateOrder::MonthFirst }),
             kind: kind.cloned(),
+            columns: self.columns.clone(),
         };
         let journal = fleet_file::read_bytes(file).and_then(|bytes| read_journal(&bytes, &options));
         let journal =
             journal.map_err(|mistakes| anyhow!("nothing of {} is imported:\n{mistakes}", file.display()))?;
         journal.notes.iter().for_each(|note| eprintln!("note: {}", clean(note)));
-        Ok(journal.value)
+        let journal = journal.value;
+        journal.columns.iter().for_each(|column| eprintln!("column {}", clean(&column.to_string())));
+        journal.warnings.iter().for_each(|warning| eprintln!("warning: {}", clean(warning)));
+        Ok(journal)
     }
 }
 
-pub(super) fn show(entries: &[JournalEntry], json: bool) -> anyhow::Result<bool> {
-    let events: Vec<_> = entries.iter().map(|entry| &entry.event).collect();
+/// Prints the events, for `--dry-run`.
+pub(super) fn show(journal: &Journal, json: bool) -> anyhow::Result<bool> {
+    let events: Vec<_> = journal.entries.iter().map(|entry| &entry.event).collect();
     let line = |NewEvent { details, start, .. }: &NewEvent| {
         format!("{}  {}  {}\n", start.as_deref().unwrap_or_default(), details.kind, clean(&details.words()))
     };
-    let text: String = events.iter().copied().map(line).collect();
-    print_answer(
-        json,
-        true,
-        &serde_json::json!({ "events": events }),
-        &format!("{text}would import {}\n", human::count(events.len(), "event")),
-    )
+    let lines: String = events.iter().copied().map(line).collect();
+    let text = format!("{lines}would import {}\n", human::count(events.len(), "event"));
+    print_answer(json, true, &Report::of(journal, json!({ "events": events })), &text)
 }
 
 /// A row that is refused, as for its age, keeps no other out. Returns whether none was.
 pub(super) fn send(
     daemon: &Client,
     (site, camera): (&str, &str),
-    entries: &[JournalEntry],
+    journal: &Journal,
     json: bool,
 ) -> anyhow::Result<bool> {
-    let path = format!("/sites/{site}/cameras/{camera}/events");
-    let (bar, mut done, mut seen) =
-        (bar(entries.len() as u64, "importing {bar:32} {pos}/{len}"), Imported::default(), BTreeMap::new());
-    for JournalEntry { line, event } in entries {
-        // The key must stay the same in every release. Equal rows are counted, since two sales can be alike.
-        let content =
-            serde_json::json!([event.start, event.details.kind, event.details.text, event.details.fields]);
-        let hash = blake3::hash(content.to_string().as_bytes()).to_hex();
-        let count: &mut u32 = seen.entry(hash).and_modify(|count| *count += 1).or_default();
-        match post(daemon, &path, event, &format!("journal-{hash}-{count}")) {
-            Ok(posted) if posted.repeated => done.repeated += 1,
-            Ok(posted) => {
-                let has_fields = posted.event.details.fields.len() == event.details.fields.len();
-                ensure!(
-                    has_fields,
-                    "{} is of a release whose events have no fields: update it",
-                    daemon.base()
-                );
-                done.added += 1;
-            }
-            Err(error) if is(&error, ErrorKind::InvalidRequest) => {
-                bar.suspend(|| eprintln!("line {line}: {error}"));
-                done.refused += 1;
-            }
-            Err(error) => {
-                return Err(error)
-                    .context(format!("the import has stopped at line {line}; it can be repeated"));
-            }
-        }
-        bar.inc(1);
-    }
-    bar.finish_and_clear();
-    let Imported { added, repeated, refused } = done;
+    let done = upload(daemon, &format!("/sites/{site}/cameras/{camera}/events"), &journal.entries)?;
+    let Uploaded { added, repeated, refused } = done;
     let text = format!(
         "added {}; {repeated} were there already, and {refused} were refused\n",
         human::count(added, "event")
     );
-    print_answer(json, refused == 0, &done, &text)
-}
-
-fn is(error: &anyhow::Error, kind: ErrorKind) -> bool {
-    error.downcast_ref().is_some_and(|error: &ApiError| error.kind == Some(kind))
-}
-
-fn post(daemon: &Client, path: &str, event: &NewEvent, key: &str) -> anyhow::Result<PostedEvent> {
-    let body = serde_json::to_value(event)?;
-    for _ in 0..RETRIES_MAX {
-        match daemon.post_once(path, &body, key) {
-            Err(error) if is(&error, ErrorKind::TooManyRequests) => std::thread::sleep(RETRY_PAUSE),
-            done => return done,
-        }
-    }
-    daemon.post_once(path, &body, key)
+    print_answer(json, refused == 0, &Report::of(journal, done), &text)
 }

@@ -4,6 +4,7 @@ mod entries;
 mod follow;
 mod import;
 mod search;
+mod upload;
 
 use anyhow::{anyhow, ensure};
 use api::events::{Area, Condition, ENTRY_KIND, TypedEvent, read_kind};
@@ -127,17 +128,17 @@ impl Args {
             self.site.len() <= 1 && self.kind.len() <= 1,
             "a journal takes at most one --site and one --kind"
         );
-        let entries = self.journal.read(file, self.kind.first())?;
+        let journal = self.journal.read(file, self.kind.first())?;
         if self.journal.dry_run {
-            return import::show(&entries, self.json);
+            return import::show(&journal, self.json);
         }
         let daemon = self.target.open()?;
         // A token that only posts events may not list cameras.
         if let Some(named) = camera.split_once('/').or_else(|| Some((self.site.first()?.as_str(), camera))) {
-            return import::send(&daemon, named, &entries, self.json);
+            return import::send(&daemon, named, &journal, self.json);
         }
         let chosen = CameraArgs::new(camera, None, None).choose(&daemon)?;
-        import::send(&daemon, (&chosen.site, &chosen.camera), &entries, self.json)
+        import::send(&daemon, (&chosen.site, &chosen.camera), &journal, self.json)
     }
 
     fn kinds(&self) -> Vec<&str> {

@@ -1,41 +1,26 @@
 //! A till's journal as a spreadsheet saves it: one event in each row.
 //!
-//! The columns for the time, the kind and the text are known by their headers. Every other one is a field.
+//! The columns for the time, the kind and the text are known by their headers, or chosen by the user. Every other one is a field.
 
 mod amounts;
+mod columns;
+mod doubts;
 #[cfg(test)]
 mod tests;
 mod times;
 
-use api::events::{EventDetails, FIELDS_MAX, NewEvent, read_field_name, read_kind};
+use api::events::{EventDetails, NewEvent, read_kind};
 use input::Noted;
-use wire::text::excerpt;
 
 use super::grid::{Grid, Header};
 use super::row::{Row, is_word_for_totals, letters};
-use crate::mistakes::{Findings, Mistakes};
+use crate::mistakes::{Findings, Mistake, Mistakes};
 pub use amounts::DecimalMark;
+pub use columns::{ColumnChoice, JournalColumn, Meaning};
 pub use times::DateOrder;
 
 const ROWS_MAX: usize = 100_000;
 const KIND_BY_DEFAULT: &str = "sale";
-const DAY: &[&str] = &["date", "day", "datum", "tag", "fecha", "data"];
-const TIME: &[&str] = &[
-    "time",
-    "timestamp",
-    "datetime",
-    "date_time",
-    "start",
-    "zeit",
-    "uhrzeit",
-    "zeitpunkt",
-    "heure",
-    "hora",
-    "ora",
-    "tijd",
-];
-const KIND: &[&str] = &["kind", "type", "transaction_type", "art", "typ", "vorgang", "tipo"];
-const TEXT: &[&str] = &["text", "description", "beschreibung"];
 
 /// What a file may leave open.
 #[derive(Clone, Debug, Default)]
@@ -43,8 +28,9 @@ pub struct JournalOptions {
     pub encoding: Option<String>,
     pub decimal_mark: Option<DecimalMark>,
     pub date_order: Option<DateOrder>,
-    /// Of rows that name none.
+    /// The kind of rows that name none.
     pub kind: Option<String>,
+    pub columns: Vec<ColumnChoice>,
 }
 
 #[derive(Clone, Debug)]
@@ -54,38 +40,25 @@ pub struct JournalEntry {
     pub event: NewEvent,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Column {
-    Day,
-    Time,
-    Kind,
-    Text,
-    Field(String),
-    Unnamed,
-}
-
-impl Column {
-    fn named(header: &str) -> Result<Self, String> {
-        if !header.contains(char::is_alphanumeric) {
-            return Ok(Self::Unnamed);
-        }
-        let name = read_field_name(header)?;
-        let known = [(DAY, Self::Day), (TIME, Self::Time), (KIND, Self::Kind), (TEXT, Self::Text)];
-        Ok(known
-            .into_iter()
-            .find(|(names, _)| names.contains(&name.as_str()))
-            .map_or(Self::Field(name), |(_, column)| column))
-    }
+/// The events of a journal, and how they were read.
+#[derive(Clone, Debug)]
+pub struct Journal {
+    pub entries: Vec<JournalEntry>,
+    /// The columns that have a header.
+    pub columns: Vec<JournalColumn>,
+    /// Remarks on columns that may mean more than they are read as.
+    pub warnings: Vec<String>,
 }
 
 /// Fails with all mistakes, so that a journal is taken whole or not at all.
-pub fn read_journal(bytes: &[u8], options: &JournalOptions) -> Result<Noted<Vec<JournalEntry>>, Mistakes> {
-    let (Noted { value: text, notes }, mut findings) =
-        (super::text::decode(bytes, options.encoding.as_deref())?, Findings::default());
+pub fn read_journal(bytes: &[u8], options: &JournalOptions) -> Result<Noted<Journal>, Mistakes> {
+    let Noted { value: text, notes } = super::text::decode(bytes, options.encoding.as_deref())?;
+    let mut findings = Findings::default();
     notes.into_iter().for_each(|note| findings.note_of_file(note));
+    let needed = "`time` or `date`, and one more; --column 'HEADER=time' gives another column that meaning";
     let (grid, Header { row: header, titles }) =
-        Grid::open(&text, rate_header, "`time` or `date`, and one more")?;
-    let columns = columns_of(&header, &mut findings);
+        Grid::open(&text, |cells| columns::rate_header(cells, &options.columns), needed)?;
+    let mut columns = columns::read(&header, &options.columns, &mut findings);
     findings.check()?;
     let mut rows: Vec<Row> = grid.rows().skip(titles.len() + 1).take(ROWS_MAX + 1).collect();
     if rows.len() > ROWS_MAX {
@@ -98,58 +71,38 @@ pub fn read_journal(bytes: &[u8], options: &JournalOptions) -> Result<Noted<Vec<
         }
         !is_caption
     });
-    let date_order =
-        options.date_order.or_else(|| DateOrder::of(rows.iter().map(|row| time_in(row, &columns))));
-    let values = rows
-        .iter()
-        .flat_map(|row| columns.iter().zip(&row.cells))
-        .filter(|(column, _)| matches!(column, Column::Field(_)));
-    let decimal_mark =
-        options.decimal_mark.or_else(|| DecimalMark::of(values.map(|(_, cell)| cell.as_str())));
-    let (options, mut entries) = (JournalOptions { date_order, decimal_mark, ..options.clone() }, Vec::new());
+    let options = options.settled_by(&rows, &columns);
+    let mut entries = Vec::new();
     for row in &rows {
         match event_in(row, &columns, &options) {
             Ok(event) => entries.push(JournalEntry { line: row.line, event }),
             Err(why) => findings.mistake(row.line, why),
         }
     }
-    findings.conclude(entries)
+    let warnings = doubts::find(&columns, &rows, options.kind.as_deref().unwrap_or(KIND_BY_DEFAULT));
+    if let Err(mut mistakes) = findings.check() {
+        // A column that isn't understood may be the cause.
+        mistakes.found.extend(warnings.into_iter().map(|message| Mistake { line: None, message }));
+        return Err(mistakes);
+    }
+    columns.retain(|column| column.header.contains(char::is_alphanumeric));
+    findings.conclude(Journal { entries, columns, warnings })
 }
 
-/// A header has a column for the time, and more names than a title such as `Date: 22 Nov` has.
-fn rate_header(cells: &[String]) -> usize {
-    let has_time = cells.iter().any(|cell| matches!(Column::named(cell), Ok(Column::Day | Column::Time)));
-    let is_name = |cell: &&String| input::pasted::trim(cell).starts_with(char::is_alphabetic);
-    if has_time { cells.iter().filter(is_name).count() } else { 0 }
+impl JournalOptions {
+    /// Decides what the options leave open, as far as the rows tell it.
+    fn settled_by(&self, rows: &[Row], columns: &[JournalColumn]) -> Self {
+        let date_order =
+            self.date_order.or_else(|| DateOrder::of(rows.iter().map(|row| time_in(row, columns))));
+        let cells = rows.iter().flat_map(|row| columns.iter().zip(&row.cells));
+        let values = cells.filter(|(column, _)| column.field.is_some()).map(|(_, cell)| cell.as_str());
+        let decimal_mark = self.decimal_mark.or_else(|| DecimalMark::of(values));
+        Self { date_order, decimal_mark, ..self.clone() }
+    }
 }
 
-fn columns_of(header: &Row, findings: &mut Findings) -> Vec<Column> {
-    let mut columns = Vec::new();
-    for cell in &header.cells {
-        match Column::named(cell) {
-            Ok(column) if column == Column::Unnamed || !columns.contains(&column) => columns.push(column),
-            Ok(_) => findings.mistake(
-                header.line,
-                format!("`{}` means the same as an earlier column: rename one", excerpt(cell)),
-            ),
-            Err(why) => findings.mistake(header.line, why),
-        }
-    }
-    let fields = columns.iter().filter(|column| matches!(column, Column::Field(_))).count();
-    if fields > FIELDS_MAX {
-        findings.mistake(
-            header.line,
-            format!("{fields} columns would be fields, and an event has at most {FIELDS_MAX}: delete some"),
-        );
-    }
-    if columns.contains(&Column::Unnamed) {
-        findings.note(header.line, "columns without a header are left out");
-    }
-    columns
-}
-
-fn cell_of(row: &Row, columns: &[Column], wanted: &Column) -> Option<String> {
-    let (_, cell) = columns.iter().zip(&row.cells).find(|(column, _)| *column == wanted)?;
+fn cell_of(row: &Row, columns: &[JournalColumn], wanted: Meaning) -> Option<String> {
+    let (_, cell) = columns.iter().zip(&row.cells).find(|(column, _)| column.meaning == wanted)?;
     Some(one_line(cell)).filter(|text| !text.is_empty())
 }
 
@@ -161,18 +114,27 @@ fn one_line(cell: &str) -> String {
     input::pasted::trim(marked.unwrap_or(cell)).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn time_in(row: &Row, columns: &[Column]) -> String {
-    match [Column::Day, Column::Time].map(|wanted| cell_of(row, columns, &wanted)) {
+fn time_in(row: &Row, columns: &[JournalColumn]) -> String {
+    let time = match [Meaning::Date, Meaning::Time].map(|wanted| cell_of(row, columns, wanted)) {
         // A spreadsheet may give a day the time of midnight.
         [Some(day), Some(time)] => {
             let midnights = [" 00:00:00", "T00:00:00", " 00:00", " 0:00"];
             format!("{} {time}", midnights.iter().find_map(|end| day.strip_suffix(end)).unwrap_or(&day))
         }
         [day, time] => day.or(time).unwrap_or_default(),
+    };
+    match cell_of(row, columns, Meaning::AmPm) {
+        Some(half) => format!("{time} {half}"),
+        None => time,
     }
 }
 
-fn is_caption(row: &Row, columns: &[Column]) -> bool {
+fn zone_in(row: &Row, columns: &[JournalColumn]) -> Option<String> {
+    let of_header = || columns.iter().any(JournalColumn::is_in_utc).then(|| "UTC".to_owned());
+    cell_of(row, columns, Meaning::Zone).or_else(of_header)
+}
+
+fn is_caption(row: &Row, columns: &[JournalColumn]) -> bool {
     let filled: Vec<_> = row.cells.iter().map(|cell| cell.trim()).filter(|cell| !cell.is_empty()).collect();
     let is_sum = filled
         .first()
@@ -182,7 +144,7 @@ fn is_caption(row: &Row, columns: &[Column]) -> bool {
         && (is_remark || (is_sum && !time_in(row, columns).contains(|letter: char| letter.is_ascii_digit())))
 }
 
-fn event_in(row: &Row, columns: &[Column], options: &JournalOptions) -> Result<NewEvent, String> {
+fn event_in(row: &Row, columns: &[JournalColumn], options: &JournalOptions) -> Result<NewEvent, String> {
     if row.has_open_quote {
         return Err("a quote isn't closed".to_owned());
     }
@@ -192,19 +154,25 @@ fn event_in(row: &Row, columns: &[Column], options: &JournalOptions) -> Result<N
             letters(row.cells.len() - 1)
         ));
     }
-    let kind = cell_of(row, columns, &Column::Kind).or_else(|| options.kind.clone());
+    if let Some(column) = columns.iter().find(|column| column.meaning == Meaning::AmPm)
+        && !cell_of(row, columns, Meaning::AmPm).is_some_and(|half| times::is_am_or_pm(&half))
+    {
+        return Err(format!("the column `{}` says neither AM nor PM", column.header));
+    }
+    let kind = cell_of(row, columns, Meaning::Kind).or_else(|| options.kind.clone());
     let mut details = EventDetails {
         kind: read_kind(&without_accents(kind.as_deref().unwrap_or(KIND_BY_DEFAULT)))?,
-        text: cell_of(row, columns, &Column::Text),
+        text: cell_of(row, columns, Meaning::Text),
         ..EventDetails::default()
     };
     for (column, cell) in columns.iter().zip(row.cells.iter().map(|cell| one_line(cell))) {
-        if let (Column::Field(name), false) = (column, cell.is_empty()) {
+        if let Some(name) = column.field.as_ref().filter(|_| !cell.is_empty()) {
             details.fields.insert(name.clone(), amounts::read(&cell, options.decimal_mark)?);
         }
     }
     details.check()?;
-    Ok(NewEvent { details, start: Some(times::read(&time_in(row, columns), options.date_order)?), end: None })
+    let start = times::read(&time_in(row, columns), zone_in(row, columns).as_deref(), options.date_order)?;
+    Ok(NewEvent { details, start: Some(start), end: None })
 }
 
 /// A kind has only the letters a to z, and a journal may say `Rückgabe` or `Ref.`.

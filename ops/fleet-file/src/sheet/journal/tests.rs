@@ -1,7 +1,8 @@
 use super::*;
 
 fn read(text: &str, options: &JournalOptions) -> Result<Vec<String>, String> {
-    let entries = read_journal(text.as_bytes(), options).map_err(|mistakes| mistakes.to_string())?.value;
+    let entries =
+        read_journal(text.as_bytes(), options).map_err(|mistakes| mistakes.to_string())?.value.entries;
     let show = |JournalEntry { event, .. }| {
         format!("{} {}: {}", event.start.unwrap_or_default(), event.details.kind, event.details.words())
     };
@@ -53,4 +54,85 @@ fn no_row_is_dropped_or_dated_by_guessing() {
 fn spellings_of_a_kind_are_one_kind() {
     let kinds = ["Rückgabé", "RU\u{308}CKGABE\u{301}", "rueckgabe."].map(super::without_accents);
     assert_eq!(kinds, ["rueckgabe"; 3]);
+}
+
+fn choosing(choices: &[&str]) -> JournalOptions {
+    let columns = choices.iter().map(|choice| choice.parse().unwrap()).collect();
+    JournalOptions { columns, ..JournalOptions::default() }
+}
+
+/// Returns the choice that each warning advises.
+fn advice(text: &str, choices: &[&str]) -> Vec<String> {
+    let warnings = read_journal(text.as_bytes(), &choosing(choices)).unwrap().value.warnings;
+    let advised = |warning: &String| {
+        let (_, rest) = warning.split_once("--column '").unwrap();
+        rest.split_once('\'').unwrap().0.to_owned()
+    };
+    warnings.iter().map(advised).collect()
+}
+
+#[test]
+fn a_column_gets_no_meaning_unasked_but_a_warning_names_the_option_that_gives_it() {
+    let text = "Date,Time,AM/PM,Time Zone,Event Type,Total\n\
+                11/22/2026,2:05,PM,America/Chicago,Refund,5\n11/22/2026,12:10,AM,EST,Sale,7\n";
+    assert_eq!(
+        read(text, &choosing(&[])).unwrap()[0],
+        "2026-11-22T02:05:00 sale: am_pm PM, event_type Refund, time_zone America/Chicago, total 5"
+    );
+    let advised = ["AM/PM=am-pm", "Time Zone=zone", "Event Type=kind"];
+    assert_eq!(advice(text, &[]), advised);
+    assert_eq!(
+        read(text, &choosing(&advised)).unwrap(),
+        ["2026-11-22T20:05:00Z refund: total 5", "2026-11-22T05:10:00Z sale: total 7"]
+    );
+    assert!(advice(text, &advised).is_empty());
+    assert!(advice(text, &["am pm=field", "time_zone=IGNORE", "Event Type = field"]).is_empty());
+}
+
+#[test]
+fn columns_are_doubted_by_their_values_too_and_ordinary_ones_are_not() {
+    for (header, row, advised) in [
+        ("Time,What", "2026-11-22 14:05,Rückgabe", Some("What=kind")),
+        ("Time,Type,What", "2026-11-22 14:05,Cash,Void", Some("What=kind")),
+        ("Time,Belegart", "2026-11-22 14:05,R", Some("Belegart=kind")),
+        ("Time,Offset", "2026-11-22 14:05,+01:00", Some("Offset=zone")),
+        ("Date,Sale Time", "2026-11-22 00:00:00,14:05", Some("Sale Time=time")),
+        ("Time,Type,Reason", "2026-11-22 14:05,Refund,Return", None),
+        ("Time,Payment Type,Transaction,Total,Cashier,Zone", "2026-11-22 14:05,Cash,17,-5,Ann,Bar", None),
+    ] {
+        assert_eq!(advice(&format!("{header}\n{row}\n"), &[]), Vec::from_iter(advised), "{header}");
+    }
+}
+
+#[test]
+fn a_choice_finds_the_header_displaces_another_column_and_is_reported() {
+    let text = "Journal\nBooked (UTC);Type;Event;Card;\n2026-11-22 14:05;Cash;Refund;4711\n";
+    let options = choosing(&["Booked (UTC)=time", "event=kind", "card=ignore"]);
+    assert_eq!(read(text, &options).unwrap(), ["2026-11-22T14:05:00Z refund: type Cash"]);
+    let columns = read_journal(text.as_bytes(), &options).unwrap().value.columns;
+    assert_eq!(
+        columns.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        [
+            "`Booked (UTC)` is the time, in UTC",
+            "`Type` is the field `type`",
+            "`Event` is the kind",
+            "`Card` is left out"
+        ]
+    );
+}
+
+#[test]
+fn a_choice_that_does_not_fit_is_refused_with_its_cause() {
+    let text = "Time,TZ,Total,Empty\n2026-11-22 14:05,CST,5\n";
+    for (choices, cause) in [
+        (&["Tiem=time"][..], "there is no column `Tiem`"),
+        (&["TZ=kind", "Total=kind"], "`Total` means the same"),
+        (&["TZ=zone"], "line 2: `CST` names no single time zone"),
+        (&["Total=am-pm"], "line 2: the column `Total` says neither AM nor PM"),
+        (&["Empty=am-pm"], "neither AM nor PM"),
+    ] {
+        let refusal = read(text, &choosing(choices)).unwrap_err();
+        assert!(refusal.contains(cause), "{refusal}");
+    }
+    assert!(["Type", "Type=sort", "=kind"].iter().all(|typed| typed.parse::<ColumnChoice>().is_err()));
 }

@@ -1,9 +1,27 @@
 //! The times of a journal. Unlike a typed one, a day such as `03/04/26` can be read by the others of its file.
 
-use input::time::Role;
+use input::time::{Moment, Role};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use wire::text::excerpt;
+
+/// The abbreviations that stand for one offset wherever tills use them. `CST`, `BST` and `IST` have several meanings.
+const ABBREVIATIONS: [(&str, &str); 14] = [
+    ("WET", "+00:00"),
+    ("WEST", "+01:00"),
+    ("CET", "+01:00"),
+    ("CEST", "+02:00"),
+    ("MEZ", "+01:00"),
+    ("MESZ", "+02:00"),
+    ("EET", "+02:00"),
+    ("EEST", "+03:00"),
+    ("EST", "-05:00"),
+    ("EDT", "-04:00"),
+    ("MST", "-07:00"),
+    ("MDT", "-06:00"),
+    ("PST", "-08:00"),
+    ("PDT", "-07:00"),
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DateOrder {
@@ -49,8 +67,8 @@ impl DateOrder {
     }
 }
 
-/// In one form, however it was written.
-pub(super) fn read(written: &str, order: Option<DateOrder>) -> Result<String, String> {
+/// Returns a time in one form, however it was written. `zone` applies unless the time names its own.
+pub(super) fn read(written: &str, zone: Option<&str>, order: Option<DateOrder>) -> Result<String, String> {
     let mut text = input::pasted::plain(written);
     if let Some(numeric @ Numeric { first, second, year, rest, .. }) = Numeric::of(&text) {
         let (month, day) = match order.or(numeric.order()) {
@@ -70,11 +88,41 @@ pub(super) fn read(written: &str, order: Option<DateOrder>) -> Result<String, St
     if !text.contains(':') {
         return Err(incomplete());
     }
-    // A time that counts from now ends up near 1970.
-    let never = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::UTC);
-    let moment = input::time::read(&text, Role::Start, &never).map_err(|error| error.to_string())?;
+    let mut moment = moment_of(&text)?;
+    if let Some(zone) = zone.filter(|_| moment.local.is_some()) {
+        moment = in_zone(&text, zone).ok_or_else(|| {
+            let zone = excerpt(zone);
+            format!("`{zone}` names no single time zone: write one such as Europe/Berlin, +01:00 or UTC")
+        })?;
+    }
     match moment.at.to_zoned(TimeZone::UTC).year() >= 2000 {
         true => Ok(moment.local.map_or_else(|| moment.at.to_string(), |local| local.to_string())),
         false => Err(incomplete()),
     }
+}
+
+/// Whether a value is surely a time zone. A number with a sign, such as `-5`, may be an amount.
+pub(super) fn is_zone(value: &str) -> bool {
+    value.contains(|letter: char| letter == ':' || letter.is_alphabetic())
+        && in_zone("2026-01-15 12:00", value).is_some()
+}
+
+pub(super) fn is_am_or_pm(value: &str) -> bool {
+    ["am", "pm", "a.m.", "p.m."].iter().any(|half| value.eq_ignore_ascii_case(half))
+}
+
+pub(super) fn is_time_of_day(value: &str) -> bool {
+    value.contains(':') && moment_of(&format!("2026-01-15 {value}")).is_ok()
+}
+
+fn in_zone(time: &str, zone: &str) -> Option<Moment> {
+    let abbreviated = ABBREVIATIONS.iter().find(|(name, _)| zone.eq_ignore_ascii_case(name));
+    let zone = abbreviated.map_or(zone, |(_, offset)| offset);
+    moment_of(&format!("{time} {zone}")).ok().filter(|moment| moment.local.is_none())
+}
+
+fn moment_of(text: &str) -> Result<Moment, String> {
+    // A time that counts from now ends up near 1970.
+    let never = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::UTC);
+    input::time::read(text, Role::Start, &never).map_err(|error| error.to_string())
 }

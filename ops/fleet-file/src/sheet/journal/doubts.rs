@@ -1,0 +1,85 @@
+//! Finds columns that are read as mere fields, although they seem to say what has happened, or when.
+
+use std::collections::BTreeSet;
+
+use super::columns::{JournalColumn, Meaning};
+use super::{one_line, times, without_accents};
+use crate::sheet::row::Row;
+
+/// A column is judged by this many of its different values. One of kinds has fewer.
+const VALUES_MAX: usize = 64;
+const KINDS: &[&str] = &[
+    "sale",
+    "refund",
+    "return",
+    "void",
+    "no sale",
+    "verkauf",
+    "storno",
+    "retoure",
+    "rueckgabe",
+    "erstattung",
+    "vente",
+    "remboursement",
+    "venta",
+    "devolucion",
+];
+/// The endings of names such as `event_type` and `belegart`.
+const KIND_ENDINGS: &[&str] =
+    &["type", "kind", "typ", "_art", "sart", "belegart", "event", "action", "operation"];
+/// The beginnings of names such as `payment_type`, which are about something else than the event.
+const OTHER_SUBJECTS: &[&str] =
+    &["pay", "card", "tender", "tax", "item", "product", "customer", "zahl", "karte"];
+const ZONE_NAMES: &[&str] = &["time_zone", "timezone", "tz", "zeitzone", "utc_offset"];
+
+/// Returns a warning for each such column to which the user hasn't given a meaning.
+pub(super) fn find(columns: &[JournalColumn], rows: &[Row], usual_kind: &str) -> Vec<String> {
+    let place_of = |meaning| columns.iter().position(|column| column.meaning == meaning);
+    let has_usual_kinds = place_of(Meaning::Kind).is_some_and(|at| has_a_kind(&values(rows, at)));
+    let doubt = |(at, column): (usize, &JournalColumn)| {
+        let name = column.field.as_deref().filter(|_| !column.is_chosen)?;
+        let values = values(rows, at);
+        let all_are = |is_so: fn(&str) -> bool| !values.is_empty() && values.iter().all(|value| is_so(value));
+        let lacks = |meaning| place_of(meaning).is_none();
+        let (meant, effect) = if lacks(Meaning::AmPm) && all_are(times::is_am_or_pm) {
+            (Meaning::AmPm, "a time such as 2:05 counts as one at night".to_owned())
+        } else if lacks(Meaning::Zone) && (ZONE_NAMES.contains(&name) || all_are(times::is_zone)) {
+            (Meaning::Zone, "the times count as the site's".to_owned())
+        } else if lacks(Meaning::Time) && all_are(times::is_time_of_day) {
+            (Meaning::Time, "its times aren't those of the events".to_owned())
+        } else if lacks(Meaning::Kind) && (has_a_kind(&values) || is_name_for_kinds(name)) {
+            (Meaning::Kind, format!("every row has the kind `{usual_kind}`, even a refund"))
+        } else if !has_usual_kinds && has_a_kind(&values) {
+            (Meaning::Kind, "the kinds come from another column".to_owned())
+        } else {
+            return None;
+        };
+        let header = &column.header;
+        Some(format!(
+            "`{header}` is only a field, so {effect}: give --column '{header}={}', or '{header}=field' if that is right",
+            meant.name()
+        ))
+    };
+    columns.iter().enumerate().filter_map(doubt).collect()
+}
+
+/// Returns the first different values of a column.
+fn values(rows: &[Row], at: usize) -> Vec<String> {
+    let mut cells = BTreeSet::new();
+    for cell in rows.iter().filter_map(|row| row.cells.get(at)) {
+        if cells.insert(cell) && cells.len() == VALUES_MAX {
+            break;
+        }
+    }
+    cells.into_iter().map(|cell| one_line(cell)).filter(|value| !value.is_empty()).collect()
+}
+
+fn has_a_kind(values: &[String]) -> bool {
+    values.iter().any(|value| KINDS.contains(&without_accents(value).as_str()))
+}
+
+fn is_name_for_kinds(name: &str) -> bool {
+    KIND_ENDINGS.iter().any(|ending| name.ends_with(ending))
+        && !name.ends_with("transaction")
+        && !OTHER_SUBJECTS.iter().any(|subject| name.starts_with(subject))
+}
