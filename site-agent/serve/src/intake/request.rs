@@ -3,13 +3,15 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use api::events::{Area, EventDetails, EventId, FieldValue, Fields, TypedEvent, read_field_name, read_kind};
+use api::events::{Area, EventDetails, EventId, TypedEvent, read_kind};
 use input::time::{self, Moment, Role};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
 use serde_json::{Map, Value};
 use wire::text::excerpt;
 use wire::{SiteId, UnixMicros};
+
+use super::fields::SentFields;
 
 pub(crate) const EVENT_BYTES_MAX: usize = 16 << 10;
 const KEY_BYTES_MAX: usize = 255;
@@ -36,6 +38,8 @@ pub struct Posting {
     pub(super) details: EventDetails,
     pub(super) start: Time,
     pub(super) end: Time,
+    /// The reasons why fields were left out.
+    pub(super) warnings: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,17 +61,18 @@ impl Posting {
         }
         let kind = text_of(&members, "kind")?.ok_or_else(|| format!("`kind` is missing; send {EXAMPLE}"))?;
         let score = text_of(&members, "score")?.map(|score| score.parse());
+        let fields = SentFields::read(members.get("fields"));
         let details = EventDetails {
             kind: read_kind(&kind)?,
             label: text_of(&members, "label")?,
             score: score.transpose().map_err(|_| "`score` must be a number from 0 to 1")?,
             area: area_of(&members)?,
             text: text_of(&members, "text")?,
-            fields: fields_of(&members)?,
+            fields: fields.kept,
         };
         details.check()?;
         let (start, end) = times_of(&members, arrival)?;
-        let posting = Self { details, start, end };
+        let posting = Self { details, start, end, warnings: fields.warnings };
         posting.check_times(arrival.at).map(|()| posting)
     }
 
@@ -157,35 +162,6 @@ fn text_of(members: &Map<String, Value>, name: &str) -> Result<Option<String>, S
     }
 }
 
-/// Fields without a value are left out.
-fn fields_of(members: &Map<String, Value>) -> Result<Fields, String> {
-    let mut fields = Fields::new();
-    let sent = match members.get("fields") {
-        Some(Value::Object(sent)) => sent,
-        None | Some(Value::Null) => return Ok(fields),
-        // That is how PHP and Lua write an empty object.
-        Some(Value::Array(list)) if list.is_empty() => return Ok(fields),
-        Some(_) => return Err(r#"`fields` must be an object such as {"total": 51.5}"#.to_owned()),
-    };
-    for (name, value) in sent {
-        let name = read_field_name(name)?;
-        let value = match value {
-            Value::Null => continue,
-            Value::String(text) if text.trim().is_empty() => continue,
-            Value::String(text) => FieldValue::Text(text.split_whitespace().collect::<Vec<_>>().join(" ")),
-            Value::Number(number) => FieldValue::Number(number.clone()),
-            Value::Bool(is_so) => FieldValue::Text(is_so.to_string()),
-            Value::Array(_) | Value::Object(_) => {
-                return Err(format!("the field `{name}` must be text or a number"));
-            }
-        };
-        if fields.insert(name.clone(), value).is_some() {
-            return Err(format!("two fields are named `{name}`"));
-        }
-    }
-    Ok(fields)
-}
-
 fn area_of(members: &Map<String, Value>) -> Result<Option<Area>, String> {
     match members.get("area") {
         None | Some(Value::Null) => Ok(None),
@@ -266,13 +242,20 @@ mod tests {
         let body = "\u{feff}{\"kind\": \" Door  Open\", \"text\": 17, \"label\": \"\", \"area\": \"0,0,1,1\", \"till\": 2}\r\n";
         let utf_16: Vec<u8> = body.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for body in [body.as_bytes(), &utf_16] {
-            let Posting { details, start, end } = Posting::read(body, &arrival(0)).unwrap();
+            let Posting { details, start, end, .. } = Posting::read(body, &arrival(0)).unwrap();
             assert_eq!(
                 (&*details.kind, details.text.as_deref(), details.label),
                 ("door_open", Some("17"), None)
             );
             assert_eq!((start.at, end.at, details.area.is_some()), (NOW, NOW, true));
         }
+    }
+
+    #[test]
+    fn a_tills_own_data_under_the_name_fields_does_not_cost_the_event() {
+        let posting = read(&json!({ "kind": "sale", "fields": { "items": ["milk"], "total": 2 } })).unwrap();
+        assert_eq!(json!(posting.details.fields), json!({ "total": 2 }));
+        assert_eq!(posting.warnings.len(), 1);
     }
 
     #[test]

@@ -79,17 +79,20 @@ pub(super) fn check_fields(fields: &Fields) -> Result<(), String> {
     if fields.len() > FIELDS_MAX {
         return Err(format!("the event has {} fields, and at most {FIELDS_MAX} are allowed", fields.len()));
     }
-    for (name, value) in fields {
-        if !(1..=FIELD_NAME_BYTES_MAX).contains(&name.len()) {
-            return Err(format!("the name of a field has 1 to {FIELD_NAME_BYTES_MAX} bytes"));
-        }
-        // Escaped, they could make a record larger than its limit.
-        if matches!(value, FieldValue::Text(text) if text.contains(char::is_control)) {
-            return Err(format!("the field `{name}` has control characters"));
-        }
-        if matches!(value, FieldValue::Text(text) if text.len() > FIELD_TEXT_BYTES_MAX) {
-            return Err(format!("the field `{name}` has more than {FIELD_TEXT_BYTES_MAX} bytes"));
-        }
+    fields.iter().try_for_each(|(name, value)| check_field(name, value))
+}
+
+/// Checks that one field is within the limits of a stored event.
+pub fn check_field(name: &str, value: &FieldValue) -> Result<(), String> {
+    if !(1..=FIELD_NAME_BYTES_MAX).contains(&name.len()) {
+        return Err(format!("the name of a field has 1 to {FIELD_NAME_BYTES_MAX} bytes"));
+    }
+    // Escaped, they could make a record larger than its limit.
+    if matches!(value, FieldValue::Text(text) if text.contains(char::is_control)) {
+        return Err(format!("the field `{name}` has control characters"));
+    }
+    if matches!(value, FieldValue::Text(text) if text.len() > FIELD_TEXT_BYTES_MAX) {
+        return Err(format!("the field `{name}` has more than {FIELD_TEXT_BYTES_MAX} bytes"));
     }
     Ok(())
 }

@@ -23,6 +23,10 @@ pub struct PostedEvent {
     pub event: TypedEvent,
     /// An earlier request had the same `Idempotency-Key`, so nothing was added.
     pub repeated: bool,
+    /// The reasons why some of `fields` were left out of the event. There are at most 16.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub warnings: Vec<String>,
 }
 
 /// A kind as people type it: `Door Open` is `door_open`.
