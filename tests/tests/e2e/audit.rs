@@ -52,8 +52,10 @@ fn footage_access_and_changes_are_audited() {
         )?;
         let record = &seen["records"][0];
         ensure!(
-            record["footage_from_us"].is_null() && record["camera"] == "till-1",
-            "a playlist is no footage: {seen:#}"
+            record["footage_from_us"] == began.0
+                && record["only_listed"] == true
+                && record["camera"] == "till-1",
+            "a playlist names what it lists: {seen:#}"
         );
         scene.rig.stop()
     });

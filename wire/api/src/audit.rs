@@ -43,11 +43,15 @@ pub struct AuditRecord {
     pub outcome: AuditOutcome,
     pub site: Option<String>,
     pub camera: Option<String>,
-    /// The footage that was seen or taken away.
+    /// The footage that was seen or taken away, or that a playlist has listed.
     #[schema(value_type = Option<i64>)]
     pub footage_from_us: Option<UnixMicros>,
     #[schema(value_type = Option<i64>)]
     pub footage_to_us: Option<UnixMicros>,
+    /// The footage was only listed in a playlist. What was delivered of it has records of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub only_listed: bool,
     pub detail: String,
     /// The records of one live view or playback have the same number, and the latest has all that was delivered.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -25,6 +25,9 @@ pub struct Record {
     /// The footage that was seen or taken away: its start and end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub footage_us: Option<(UnixMicros, UnixMicros)>,
+    /// The footage that a playlist has listed. A search by footage passes over it, since no picture was delivered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub listed_us: Option<(UnixMicros, UnixMicros)>,
     /// A human-readable description of the action, or of why it was refused.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub detail: String,

@@ -9,48 +9,59 @@ use wire::UnixMicros;
 
 use crate::record::{OPEN_VIEW_MAX, Record};
 
+/// The most by which an open record of a summarised view reaches beyond what was delivered.
+const MARGIN_MAX: Duration = Duration::from_secs(24 * 3600);
+const SUMMARY_DETAIL: &str = "a summary of many requests; parts of this time may not have been delivered";
+
+/// One caller's live view or playback of one camera.
 pub struct View {
+    /// Its `footage_us` is the range around all that was delivered.
     record: Record,
-    /// Pieces that are further apart are two views.
+    /// Pieces that are further apart are two views, unless the view is summarised.
     gap_max: Duration,
-    /// The end of the footage in its last record.
-    written_to: UnixMicros,
+    /// The footage that its last record names.
+    written: (UnixMicros, UnixMicros),
+    is_summarised: bool,
 }
 
 impl View {
     /// `record` says who sees which camera.
     pub fn new(record: Record, gap_max: Duration) -> Self {
-        Self { record: Record { footage_us: None, open: true, ..record }, gap_max, written_to: UnixMicros(0) }
+        let record = Record { footage_us: None, open: true, ..record };
+        Self { record, gap_max, written: Default::default(), is_summarised: false }
+    }
+
+    /// Makes all further pieces part of this view, wherever they lie. Its open records then name up to twice as much as before, so
+    /// a day of footage needs few of them in any order.
+    pub fn summarise(&mut self) {
+        self.is_summarised = true;
+        SUMMARY_DETAIL.clone_into(&mut self.record.detail);
     }
 
     /// Whether this piece needs no record.
     pub fn allows(&self, (from, to): (UnixMicros, UnixMicros)) -> bool {
-        let follows = |seen: (UnixMicros, UnixMicros)| (seen.0..=seen.1 + self.gap_max).contains(&from);
-        self.record.footage_us.is_some_and(follows) && to <= self.written_to + OPEN_VIEW_MAX
+        self.continued_by((from, to)).is_some()
+            && self.written.0 <= from
+            && to <= self.written.1 + OPEN_VIEW_MAX
     }
 
     /// Returns what must be written before this piece is delivered. `number` draws that of a new view.
-    pub fn deliver(
-        &mut self,
-        (from, to): (UnixMicros, UnixMicros),
-        number: impl FnOnce() -> u32,
-    ) -> Vec<Record> {
-        let (mut due, is_allowed) = (Vec::new(), self.allows((from, to)));
-        match &mut self.record.footage_us {
-            Some(seen) if seen.0 <= to + self.gap_max && from <= seen.1 + self.gap_max => {
-                *seen = (seen.0.min(from), seen.1.max(to));
-                if is_allowed {
-                    return due;
-                }
-                self.written_to = seen.1;
+    pub fn deliver(&mut self, piece: (UnixMicros, UnixMicros), number: impl FnOnce() -> u32) -> Vec<Record> {
+        let is_allowed = self.allows(piece);
+        let mut due = Vec::new();
+        if let Some(seen) = self.continued_by(piece) {
+            self.record.footage_us = Some(seen);
+            if is_allowed {
+                return due;
             }
-            _ => {
-                due.extend(self.end());
-                (self.record.footage_us, self.record.view, self.written_to) =
-                    (Some((from, to)), Some(number()), to);
-            }
+            self.written = if self.is_summarised { self.with_margin(seen) } else { seen };
+        } else {
+            due.extend(self.end());
+            self.record.footage_us = Some(piece);
+            self.record.view = Some(number());
+            self.written = piece;
         }
-        due.push(self.record.clone());
+        due.push(Record { footage_us: Some(self.written), ..self.record.clone() });
         due
     }
 
@@ -58,6 +69,21 @@ impl View {
     pub fn end(&mut self) -> Option<Record> {
         let footage = self.record.footage_us.take()?;
         Some(Record { footage_us: Some(footage), open: false, ..self.record.clone() })
+    }
+
+    /// Returns the view's footage together with this piece, or `None` if the piece begins another view.
+    fn continued_by(&self, (from, to): (UnixMicros, UnixMicros)) -> Option<(UnixMicros, UnixMicros)> {
+        let (start, end) = self.record.footage_us?;
+        let is_near = start <= to + self.gap_max && from <= end + self.gap_max;
+        (is_near || self.is_summarised).then_some((start.min(from), end.max(to)))
+    }
+
+    /// Returns the last record's footage, with a margin on each side on which the view has outgrown it.
+    fn with_margin(&self, (start, end): (UnixMicros, UnixMicros)) -> (UnixMicros, UnixMicros) {
+        let margin = end.since(start).min(MARGIN_MAX);
+        let from = if start < self.written.0 { start - margin } else { self.written.0 };
+        let to = if end > self.written.1 { end + margin } else { self.written.1 };
+        (from, to)
     }
 }
 
@@ -84,5 +110,29 @@ mod tests {
             Vec::from_iter(records.iter().map(|record| (record.footage_us.unwrap(), record.open))),
             expected.map(|(from, to, open)| ((at(from), at(to)), open))
         );
+    }
+
+    #[test]
+    fn a_summarised_day_needs_few_records_in_any_order_and_they_name_every_piece() {
+        const PIECES: i64 = 8640;
+        let at = |tens: i64| UnixMicros(1_700_000_000_000_000 + tens * 10_000_000);
+        let orders: [fn(i64) -> i64; 4] = [
+            |count| PIECES - 1 - count,
+            |count| count * 2 % PIECES + count * 2 / PIECES,
+            |count| count % 4 * (PIECES / 4) + count / 4,
+            |count| (count * 4999 + 4000) % PIECES,
+        ];
+        for order in orders {
+            let mut view = View::new(Record::default(), Duration::from_secs(1));
+            view.summarise();
+            let mut records = Vec::new();
+            for place in (0..PIECES).map(order) {
+                records.extend(view.deliver((at(place), at(place + 1)), || 1));
+                let (from, to) = records.last().unwrap().footage_us.unwrap();
+                assert!(from <= at(place) && at(place + 1) <= to + OPEN_VIEW_MAX, "{place}");
+            }
+            assert!(records.len() <= 20, "{}", records.len());
+            assert_eq!(view.end().unwrap().footage_us, Some((at(0), at(PIECES))));
+        }
     }
 }

@@ -14,7 +14,7 @@ use provision::messages::{Request, Response};
 use quinn::Connection;
 use wire::text::{excerpt, excerpt_within};
 use wire::token_bucket::TokenBucket;
-use wire::{SiteId, clock};
+use wire::{SiteId, UnixMicros, clock};
 
 use super::links::call;
 
@@ -83,12 +83,15 @@ fn reported(record: Record, by: &SiteId, is_its: impl Fn(&SiteId) -> bool) -> Re
         Some(other) => (by.to_string(), format!("about site {other}; {}", record.detail)),
         None => (by.to_string(), record.detail),
     };
+    let plausible =
+        |(from, to): (UnixMicros, UnixMicros)| (from.clamp_to_plausible(), to.clamp_to_plausible());
     Record {
         who: excerpt(&record.who),
         action: excerpt(&record.action),
         site: Some(site),
         camera: record.camera.as_deref().map(excerpt),
-        footage_us: record.footage_us.map(|(from, to)| (from.clamp_to_plausible(), to.clamp_to_plausible())),
+        footage_us: record.footage_us.map(plausible),
+        listed_us: record.listed_us.map(plausible),
         detail: excerpt_within(&detail, DETAIL_BYTES_MAX),
         reported: Some(Reported { by: by.to_string(), at_us: record.at_us.clamp_to_plausible() }),
         ..record

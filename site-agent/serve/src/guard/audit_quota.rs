@@ -28,6 +28,12 @@ impl AuditQuotas {
         let quota = self.0.entry((who.to_owned(), activity));
         quota.or_insert_with(|| TokenBucket::full(now, BURST, INTERVAL)).try_take(now)
     }
+
+    /// Whether more than half of the quota is used up.
+    pub(crate) fn is_low(&mut self, who: &str, activity: Activity, now: Instant) -> bool {
+        let quota = self.0.get_mut(&(who.to_owned(), activity));
+        quota.is_some_and(|quota| quota.refill(now) < f64::from(BURST / 2))
+    }
 }
 
 #[cfg(test)]

@@ -97,11 +97,11 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
     // Anonymous clients could fill the log.
     let Some(who) = note.who.or_else(|| Some(caller.as_ref()?.name().to_owned())) else { return response };
     let is_refused = record.outcome == Outcome::Refused;
-    let is_playlist = record.action == "play" && record.outcome == Outcome::Done;
-    if !is_change && !is_event && note.footage.is_none() && !is_refused && !is_playlist {
+    if !is_change && !is_event && note.footage.or(note.listed).is_none() && !is_refused {
         return response;
     }
     (record.who, record.detail, record.footage_us) = (who, note.detail, note.footage);
+    record.listed_us = note.listed;
     record.parts = note.parts;
     record.site = record.site.or(note.site.map(|site| site.to_string()));
     record.camera = record.camera.or(note.camera);
@@ -204,6 +204,8 @@ impl Auditor {
         }
     }
 
+    /// Each jump of a playback costs a record. A program that fetches a day out of order would soon be refused for that, so its
+    /// playbacks are summarised once its quota runs low.
     async fn record_segment(
         self: &Arc<Self>,
         caller: &Caller,
@@ -217,6 +219,9 @@ impl Auditor {
                 (View::new(record, SEGMENT_GAP_MAX), now)
             });
             *fetched = now;
+            if !view.allows(piece) && self.quotas.lock().is_low(caller.name(), Activity::Viewing, now) {
+                view.summarise();
+            }
             self.due(caller, view, piece)
         };
         self.write_due(caller, due).await

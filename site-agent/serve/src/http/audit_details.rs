@@ -14,7 +14,9 @@ pub struct AuditDetails {
     pub detail: String,
     /// The footage in the response. Live pictures begin and end at the same time.
     pub footage: Option<(UnixMicros, UnixMicros)>,
-    /// Its cameras and their times, if it has several.
+    /// The footage that the response lists, if it is a playlist.
+    pub listed: Option<(UnixMicros, UnixMicros)>,
+    /// The response's cameras and their times, if it has several.
     pub parts: Vec<(String, (UnixMicros, UnixMicros))>,
 }
 

@@ -112,6 +112,7 @@ pub(crate) async fn list_audit_records(
 }
 
 fn shown(MatchedRecord { log, number, record }: MatchedRecord) -> AuditRecord {
+    let footage = record.footage_us.or(record.listed_us);
     AuditRecord {
         id: RecordId { log, number },
         at_us: record.at_us,
@@ -125,8 +126,9 @@ fn shown(MatchedRecord { log, number, record }: MatchedRecord) -> AuditRecord {
         },
         site: record.site,
         camera: record.camera,
-        footage_from_us: record.footage_us.map(|(from, _)| from),
-        footage_to_us: record.footage_us.map(|(_, to)| to),
+        footage_from_us: footage.map(|(from, _)| from),
+        footage_to_us: footage.map(|(_, to)| to),
+        only_listed: record.listed_us.is_some() && record.footage_us.is_none(),
         detail: record.detail,
         view: record.view,
         open: record.open,

@@ -8,6 +8,7 @@ use audit::{AuditLog, Filter, Outcome};
 use futures::StreamExt;
 use serve::{Authenticator, Credentials};
 
+use crate::hls::addresses;
 use crate::scene::{Scene, Server, at};
 
 const FLOOD: usize = 2300;
@@ -35,9 +36,7 @@ async fn flood(server: &Server, method: &str, path: impl Fn(usize) -> String, ex
     handled.len()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn each_request_of_a_flood_is_either_recorded_or_refused() {
-    let scene = Scene::new().await;
+async fn serve_to_viewers(scene: &Scene) -> (Server, AuditLog) {
     let log = AuditLog::open(scene.dir.path().join("audit"), "shop-7", Duration::from_secs(3600)).unwrap();
     let server = scene
         .serve_with(|routes| {
@@ -45,6 +44,32 @@ async fn each_request_of_a_flood_is_either_recorded_or_refused() {
             routes.audit = Some(log.clone());
         })
         .await;
+    (server, log)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn segments_out_of_order_are_summarised_instead_of_refused() {
+    let scene = Scene::new().await;
+    let (server, log) = serve_to_viewers(&scene).await;
+    let playlist = Server::camera(&format!("hls.m3u8?from={}&to={}&token=vera", at(0.0).0, at(38.0).0));
+    let segments = addresses(&server.get_as(&playlist, "").await.text());
+    let ends = [&segments[0], &segments[segments.len() - 1]];
+    let of_moment = |seconds| {
+        let filter = Filter { footage: Some((at(seconds), at(seconds + 1.0))), ..Filter::default() };
+        log.search(&filter, None, 1).unwrap().records
+    };
+    assert!(of_moment(1.0).is_empty(), "a playlist delivers nothing");
+    for count in 0..FLOOD {
+        let answer = server.get_as(ends[count % 2], "Range: bytes=0-7\r\n").await;
+        assert_eq!(answer.status, 206, "request {count}: {}", answer.text());
+    }
+    assert_eq!(of_moment(1.0)[0].number, of_moment(37.0)[0].number, "the last record stands for both");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_request_of_a_flood_is_either_recorded_or_refused() {
+    let scene = Scene::new().await;
+    let (server, log) = serve_to_viewers(&scene).await;
     let playlist = |who: &str, number: usize| {
         let from = at(number as f64 / 1000.0).0;
         Server::camera(&format!("hls.m3u8?from={from}&to={}&token={who}", from + 1_000_000))

@@ -59,6 +59,20 @@ async fn a_search_for_exports_finds_those_made_in_the_background_but_no_previews
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_record_of_a_playlist_names_its_footage_but_counts_as_no_delivery() {
+    let scene = Scene::new().await;
+    let (server, _) = audited(&scene, |_| {}).await;
+    let range = [at(0.0).0, at(4.0).0];
+    let playlist = Server::camera(&format!("hls.m3u8?from={}&to={}", range[0], range[1]));
+    assert_eq!(server.get(&playlist).await.status, 200);
+    let page = server.get("/api/v1/audit?action=play").await.json();
+    let record = &page["records"][0];
+    assert_eq!(json!([record["footage_from_us"], record["footage_to_us"]]), json!(range));
+    assert_eq!(record["only_listed"], true);
+    assert!(found(&server, &format!("footage_from={}", range[0]), "action").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn stills_are_left_out_only_on_request_and_only_if_they_were_shown() {
     let scene = Scene::empty().await;
     let (server, log) = audited(&scene, |_| {}).await;
