@@ -31,6 +31,26 @@ fn a_recorder_that_dies_outside_the_hours_has_a_standby_when_they_begin() {
     pause_for_a_minute(false);
 }
 
+#[test]
+#[ignore = "long: the quorum's own tests have the rule"]
+fn a_recorder_that_returns_outside_the_hours_gets_its_cameras_back() {
+    play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
+        let in_three_days = Timestamp::from_microsecond((wall() + Duration::from_secs(3 * 24 * 3600)).0)?;
+        let with_hours = format!("\nid = \"till-1\"\nhours = \"{}\"\n", in_three_days.strftime("%a"));
+        scene.rig.sites[0].change(|text| {
+            text.replace("#time_zone =", "time_zone =").replace("\nid = \"till-1\"\n", &with_hours)
+        })?;
+        scene.rig.start()?;
+        scene.await_protected(0)?;
+        scene.rig.kill_agent(0)?;
+        scene
+            .await_authority(0, "the standby has the site", |life| life["Standby"]["mode"] == "Recording")?;
+        scene.rig.start_agent(0)?;
+        scene.await_authority(0, "authority is back home", |life| life == "Home")?;
+        scene.rig.stop()
+    });
+}
+
 /// The hours leave out the first minute after the clocks have next changed.
 fn pause_for_a_minute(dies_before: bool) {
     let plan = PairPlan::new(vec![marked("office", 48)]);
