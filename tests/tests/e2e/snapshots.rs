@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_in, play_with, play_with_store};
 use holdfast_tests::scene::PATIENCE;
+use ops::client::Client;
 use serde_json::{Value, json};
 use testbed::rig::{CameraPlan, Daemon, StoreKind, eventually};
 use wire::UnixMicros;
@@ -112,7 +113,16 @@ fn one_of_three_nodes_that_is_put_back_is_a_problem_until_the_others_have_caught
     play_with(layout(3), |cluster| {
         let back = cluster.vault_node(0)?;
         let [node, other, third] = [0, 1, 2].map(|step| &cluster.hubs[(back + step) % 3]);
+        let removed = node.holdfast("token add removed --role viewer")?;
+        let kept = node.holdfast("token add kept --role viewer")?;
+        let list_sites = |asked: &Daemon, token: &Value| {
+            let file = cluster.dir().join("token");
+            std::fs::write(&file, token["token"].as_str().context("a token")?)?;
+            asked.beside_api(|| Client::open(&asked.url(), &file, PATIENCE)?.get("/sites"))
+        };
+        list_sites(node, &removed)?;
         take_snapshot(cluster, back)?;
+        other.holdfast("token remove removed")?;
         hold(other, "forgotten")?;
         await_hold(node, "forgotten")?;
         let range = acknowledged(cluster)?;
@@ -128,9 +138,14 @@ fn one_of_three_nodes_that_is_put_back_is_a_problem_until_the_others_have_caught
             })?;
         }
         ensure!(node.get("/holds").is_err(), "it answers as if it knew the holds");
+        let refusal = list_sites(node, &removed).err().context("it accepts a removed token")?;
+        ensure!(format!("{refusal:#}").contains("can't tell who has access"), "{refusal:#}");
+        list_sites(other, &kept).context("a node that has merely lost its majority")?;
 
         third.start()?;
         await_hold(node, "forgotten")?;
+        list_sites(node, &kept)?;
+        ensure!(list_sites(node, &removed).is_err());
         await_footage(node, range)?;
         for asked in &cluster.hubs {
             await_problems(asked, "all is well", <[Value]>::is_empty)?;

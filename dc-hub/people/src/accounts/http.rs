@@ -265,9 +265,10 @@ impl From<AccountError> for ApiError {
             AccountError::Refused(_) | AccountError::NotCommitted(ProposeError::OutdatedNodes(_)) => {
                 ErrorKind::Refused
             }
-            AccountError::NotCommitted(_) | AccountError::CodeNotCommitted(_) | AccountError::Stopping => {
-                ErrorKind::NotDecided
-            }
+            AccountError::NotCommitted(_)
+            | AccountError::CodeNotCommitted(_)
+            | AccountError::Outdated(_)
+            | AccountError::Stopping => ErrorKind::NotDecided,
         };
         Self::new(kind, error.to_string())
     }

@@ -102,6 +102,8 @@ pub enum AccountError {
     NotCommitted(#[from] ProposeError),
     #[error(transparent)]
     NotChecked(#[from] WorkError),
+    #[error("this node can't tell who has access, so ask another one or run `sudo holdfast` on it: {0}")]
+    Outdated(&'static str),
     #[error("the node is stopping")]
     Stopping,
 }
@@ -118,6 +120,9 @@ impl From<ShareError> for AccountError {
 
 impl Authenticator for AccountService {
     fn caller(&self, credentials: &Credentials) -> Option<Caller> {
+        if self.check_current().is_err() {
+            return self.token.caller(credentials);
+        }
         let (accounts, now) = (self.log.state().accounts().clone(), wire::clock::wall());
         match credentials {
             Credentials::Token(shown) => {
@@ -129,6 +134,10 @@ impl Authenticator for AccountService {
             }
             Credentials::Session(shown) => self.of_session(&accounts, shown, now),
         }
+    }
+
+    fn doubt(&self) -> Option<serve::ApiError> {
+        self.check_current().err().map(Into::into)
     }
 }
 
@@ -146,6 +155,12 @@ impl AccountService {
         }
     }
 
+    /// Fails if this node knows its accounts to be old, so that a token or a password may have been withdrawn since. A node that has
+    /// merely lost its majority passes.
+    fn check_current(&self) -> Result<(), AccountError> {
+        self.log.why_behind().map_or(Ok(()), |why| Err(AccountError::Outdated(why)))
+    }
+
     /// It opens nothing by itself: the account may have a second factor.
     async fn check_password(
         &self,
@@ -153,6 +168,7 @@ impl AccountService {
         password: String,
         address: IpAddr,
     ) -> Result<(), AccountError> {
+        self.check_current()?;
         let keys = [format!("user {user}"), format!("address {address}")];
         refuse_if_locked_out(&self.attempts, &keys)?;
         let known = self.log.state().accounts().users().get(user).and_then(|user| user.password.clone());
@@ -167,6 +183,8 @@ impl AccountService {
 
     /// Returns a new session and the token for its cookie.
     async fn begin_session(&self, user: UserName, proof: Proof) -> Result<(Session, String), AccountError> {
+        // The other nodes would accept the session too.
+        self.check_current()?;
         // That time is by the leader's clock, which may be ahead.
         let earliest = self.log.state().accounts().users().get(&user).map(|account| account.sessions_from);
         let session =

@@ -41,6 +41,11 @@ pub enum Credentials {
 pub trait Authenticator: Send + Sync {
     /// `None` if the credentials are invalid.
     fn caller(&self, credentials: &Credentials) -> Option<Caller>;
+
+    /// The answer to credentials that it refuses, if it can't tell at present whether they are valid.
+    fn doubt(&self) -> Option<ApiError> {
+        None
+    }
 }
 
 impl Authenticator for Token {
@@ -86,7 +91,10 @@ pub(crate) async fn require(
     let relayed = request.extensions_mut().remove::<RelayedCaller>().map(|relayed| relayed.0);
     let has_other_nodes_token = relayed.as_ref().is_some_and(Caller::is_local);
     let Some(caller) = relayed.or_else(|| authenticator.caller(credentials.as_ref()?)) else {
-        return unauthorized(credentials.is_some());
+        return match credentials.as_ref().and_then(|_| authenticator.doubt()) {
+            Some(doubt) => doubt.into_response(),
+            None => unauthorized(credentials.is_some()),
+        };
     };
     let mut response = match permit(&caller, credentials.as_ref(), &rights, &mut request).await {
         Ok(lasting) => {
