@@ -27,6 +27,8 @@ pub(super) struct Calm {
     pub(super) period: Range<UnixMicros>,
     /// The bytes of all complete segments.
     stored_bytes: u64,
+    /// The bytes that the keeper has received from the shop within the period.
+    received_bytes: u64,
     /// What those segments cover, by camera and stream.
     recorded: Vec<(&'static str, Stream, Vec<Range<UnixMicros>>)>,
 }
@@ -34,8 +36,10 @@ pub(super) struct Calm {
 impl Calm {
     pub(super) fn play(shop: &mut Shop<'_>, length: Duration) -> anyhow::Result<Self> {
         let start = wall();
+        let received_before = shop.keeper.received_bytes()?;
         shop.watch(length)?;
-        let mut calm = Self { period: start..wall(), stored_bytes: 0, recorded: Vec::new() };
+        let received_bytes = shop.keeper.received_bytes()?.saturating_sub(received_before);
+        let mut calm = Self { period: start..wall(), stored_bytes: 0, received_bytes, recorded: Vec::new() };
         for index in 0..CAMERAS.len() {
             eventually("the keeper lists what it has", PATIENCE, || calm.note_stored(shop, index))?;
         }
@@ -72,12 +76,16 @@ impl Calm {
     /// The share of the line that became complete segments. What the line has beyond the cameras' rate doesn't count.
     fn stored_share(&self, shop: &Shop<'_>) -> Option<f64> {
         // Segments are large steps, so this takes a slope. Its clock advances by a second with each megabit that the line can carry.
+        let megabits =
+            |until| shop.line.megabits(&(self.period.start..until), |rate| rate.min(shop.all_mbit()));
         let mut series = Series::default();
         for (at, stored) in shop.looks.range(self.period.clone()) {
-            let megabits = shop.line.megabits(&(self.period.start..*at), |rate| rate.min(shop.all_mbit()));
-            series.push(Duration::from_secs_f64(megabits), stored.iter().map(|camera| camera.bytes).sum());
+            series
+                .push(Duration::from_secs_f64(megabits(*at)), stored.iter().map(|camera| camera.bytes).sum());
         }
-        series.rate(Duration::ZERO).map(|bytes| bytes * 8e-6)
+        // Segments also become complete with pieces that had arrived before the period.
+        let received = self.received_bytes as f64 / megabits(self.period.end);
+        series.rate(Duration::ZERO).map(|bytes| bytes.min(received) * 8e-6)
     }
 
     /// The share of the stored bytes that exports return as pictures. Containers and second copies are the rest.

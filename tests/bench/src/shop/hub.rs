@@ -57,6 +57,14 @@ impl Keeper<'_> {
         }))
     }
 
+    /// The bytes of all kinds that it has received from the shop.
+    pub(super) fn received_bytes(self) -> anyhow::Result<u64> {
+        let metrics = self.0.metrics()?;
+        let name = format!("holdfast_site_received_bytes_total{{site=\"{SITE}\"}} ");
+        let value = metrics.lines().find_map(|line| line.strip_prefix(&name));
+        Ok(value.context("the keeper has received nothing from the shop")?.parse()?)
+    }
+
     /// The parts of a period that have one of these states in a stream's timeline.
     pub(super) fn spans(
         self,
