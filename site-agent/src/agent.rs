@@ -351,9 +351,16 @@ impl Agent {
         let (config, hub) = (self.config.now(), self.hub.as_ref()?);
         let link = config.hub.as_ref()?;
         let (latest, pairs) = (self.config.clone(), self.pairs.clone());
+        let retention = self.retention.clone();
         let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), self.uplink.clone())
             .with_colocated_recorders(Arc::new(self.hosted.clone()))
-            .with_retention(move || storage::applied_retention(&latest.now(), pairs.copies_retention()))
+            .with_retention(move || {
+                storage::applied_retention(
+                    &latest.now(),
+                    pairs.copies_retention(),
+                    retention.snapshot().oldest_us,
+                )
+            })
             .with_updates(updates.readiness());
         let file = self.archive.dir().join("hub-voters");
         let parts = crate::heartbeats::AgentParts {

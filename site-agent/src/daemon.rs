@@ -296,6 +296,7 @@ impl AgentApiSources {
             pairs: self.pairs.status(&self.statuses),
             partner_key: self.pairs.key_text(),
             settings: self.cameras.settings_report(),
+            waiting_keep_s: config.fleet.waiting_keep.map(|age| age.as_secs()),
             encryption: self.cameras.encryption.status(),
             forecast: forecast.losses(),
             workers: self.workers.list(),

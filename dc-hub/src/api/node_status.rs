@@ -167,6 +167,7 @@ impl NodeStatus {
                 .map(String::from)
                 .collect(),
             issuers: self.issuers.status(),
+            copied_retention: custody::retention::copied(&state),
             differing_retention: custody::retention::differences(
                 self.quorum.log(),
                 self.downlink.keeping(),

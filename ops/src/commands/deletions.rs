@@ -72,8 +72,13 @@ fn describe(list: &DeletionList, clock: &Clock) -> String {
     for one in &list.deletions {
         let (asked, due) = (clock.short(one.asked_us), clock.short(one.due_us));
         let loss = clean(one.loss.as_deref().unwrap_or("nothing"));
-        let _ =
-            write!(text, "\n{}: {} at {asked}.\nAt {due} this deletes {loss}.\n", one.id, clean(&one.deed()));
+        let effect = if one.is_of_hours { "ends" } else { "deletes" };
+        let _ = write!(
+            text,
+            "\n{}: {} at {asked}.\nAt {due} this {effect} {loss}.\n",
+            one.id,
+            clean(&one.deed())
+        );
         if !one.footage.is_empty() {
             text += &footage_table(&one.footage, clock);
         }

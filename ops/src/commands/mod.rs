@@ -55,6 +55,7 @@ mod session_file;
 pub mod shell_help;
 pub mod site;
 mod site_list;
+mod site_settings;
 pub mod status;
 pub mod store;
 mod table;

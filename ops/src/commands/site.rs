@@ -59,6 +59,8 @@ pub enum Action {
     Remove(Remove),
     /// List sites with their versions and labels
     List(super::site_list::Args),
+    /// Show the settings that are in force for a site and its cameras, each with its source and any wait
+    Settings(super::site_settings::Args),
 }
 
 #[derive(clap::Args, Clone, Debug)]
@@ -119,6 +121,7 @@ pub fn run(command: &Action) -> anyhow::Result<bool> {
             common.ask(site, SiteRequest::AcceptLine { undo: *undo })
         }
         Action::List(list) => super::site_list::run(list),
+        Action::Settings(settings) => super::site_settings::run(settings),
         Action::Remove(Remove { site, reason, running, common }) => {
             common.ask(site, SiteRequest::Remove { reason: reason.clone(), running: *running })
         }

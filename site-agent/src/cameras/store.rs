@@ -107,7 +107,7 @@ impl CameraStore {
     /// New settings take effect once they are on disk. Blocks.
     pub(super) fn take_settings(&self, offer: &SettingsOffer) -> io::Result<()> {
         let from_file = self.from_file.lock();
-        if self.settings.take(offer, &from_file.fleet)? {
+        if self.settings.take(offer, &from_file.fleet, &self.catalog())? {
             self.activate(&from_file, self.catalog());
         }
         Ok(())

@@ -28,6 +28,8 @@ pub struct FleetConfig {
     pub keep: RetentionPolicy,
     /// Takes the place of `keep`, by camera id. Also for cameras that were removed.
     pub camera_keep: BTreeMap<String, RetentionPolicy>,
+    /// The shortest of the hub's limits on the age that aren't in force yet.
+    pub waiting_keep: Option<Duration>,
     /// From the file's keys and the hub's, by camera id.
     pub event_rules: BTreeMap<String, EventRule>,
     /// For the streams that the hub's settings name: what the file once stated for them.
@@ -77,6 +79,7 @@ pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Valida
         window_spread: window_spread.min(defaults::WINDOW_SPREAD),
         keep: RetentionPolicy::default(),
         camera_keep: BTreeMap::new(),
+        waiting_keep: None,
         own_modes: BTreeMap::new(),
     }
 }

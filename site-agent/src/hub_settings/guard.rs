@@ -101,15 +101,20 @@ impl Guard {
 
     /// Applies the limits that have waited for `delay`.
     pub(super) fn advance(&mut self, now: Duration, delay: Duration, _: DeletionPermit) {
-        if let Some((wanted, _)) =
-            self.waiting_hours.take_if(|(_, since)| now.saturating_sub(*since) >= delay)
-        {
-            self.hours = wanted;
+        if self.waiting_hours.as_ref().is_some_and(|(_, since)| now.saturating_sub(*since) >= delay) {
+            self.apply_hours();
         }
         for limit in self.all_mut().flat_map(|footage| [&mut footage.days, &mut footage.gb]) {
             if let Some(shorter) = limit.waiting.take_if(|shorter| shorter.is_due(now, delay)) {
                 limit.applied = Some(shorter.wanted);
             }
+        }
+    }
+
+    /// Ends the wait of narrower hours.
+    pub(super) fn apply_hours(&mut self) {
+        if let Some((wanted, _)) = self.waiting_hours.take() {
+            self.hours = wanted;
         }
     }
 

@@ -17,6 +17,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use catalog::Catalog;
 use catalog::settings::SettingsReport;
 use catalog::settings_check::EXCEPTIONS_MAX;
 use parking_lot::Mutex;
@@ -93,7 +94,12 @@ impl HubSettings {
 
     /// Saves new settings, and the shorter limits that the offer permits, for the next [`Self::apply`]. Returns whether there
     /// were any. Blocks.
-    pub(crate) fn take(&self, offer: &SettingsOffer, fleet: &FleetConfig) -> io::Result<bool> {
+    pub(crate) fn take(
+        &self,
+        offer: &SettingsOffer,
+        fleet: &FleetConfig,
+        cameras: &Catalog,
+    ) -> io::Result<bool> {
         let (mut saved, offer) = (self.saved.lock().clone(), offer.as_asked());
         let report = self.report.borrow().clone().map(for_hub);
         let permit =
@@ -108,6 +114,10 @@ impl HubSettings {
         (saved.revision, saved.settings, saved.ran) =
             (Some(offer.revision), offer.settings.clone(), self.ran());
         saved.settle(fleet, saved.ran);
+        // A machine that never had a camera of the hub loses nothing by its hours, unless it replaces one for which they still wait.
+        if cameras.revision() == 0 && offer.unpermitted.is_none() {
+            saved.guard.apply_hours();
+        }
         if let Some(permit) = permit {
             saved.guard.advance(saved.ran, fleet.shorten_after, permit);
         }

@@ -29,12 +29,15 @@ pub(super) fn layer(
     found: &mut Exceptions,
 ) {
     let floor = config.fleet.keep_days_min;
+    let age = |days: Decimal| Duration::from_secs_f64(f64::from(days).max(floor) * DAY_S);
     let policy = |guard: &FootageGuard| RetentionPolicy {
-        age_max: guard.days.applied.map(|days| Duration::from_secs_f64(f64::from(days).max(floor) * DAY_S)),
+        age_max: guard.days.applied.map(age),
         bytes_max: guard.gb.applied.map(|gb| (f64::from(gb) * GB) as u64),
     };
     config.fleet.keep = policy(&guard.others);
     config.fleet.camera_keep = guard.cameras.iter().map(|(id, guard)| (id.clone(), policy(guard))).collect();
+    let waiting = guard.cameras.values().chain([&guard.others]).filter_map(|footage| footage.days.waiting);
+    config.fleet.waiting_keep = waiting.map(|shorter| age(shorter.wanted)).min();
     for measure in [Measure::Days, Measure::Gb] {
         let explainer = Explainer { settings, guard, config, time, measure };
         explainer.explain(None, found);

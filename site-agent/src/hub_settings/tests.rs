@@ -42,7 +42,7 @@ impl Site {
     }
 
     fn take(&self, offer: &SettingsOffer) -> bool {
-        self.settings.take(offer, &self.file.fleet).unwrap()
+        self.settings.take(offer, &self.file.fleet, &Catalog::default()).unwrap()
     }
 
     fn restart(&mut self, head: &str) {
@@ -213,13 +213,13 @@ fn only_a_machine_without_settings_inherits_locks() {
         unpermitted: None,
     };
     let new = Site::new("");
-    new.settings.take(&offer, &new.file.fleet).unwrap();
+    new.take(&offer);
     let config = new.running(&[("replicate", Locked), ("tier", Locked)]);
     assert_eq!((modes(&config)[0], config.standby.tier), (ReplicationMode::Never, Tier::None));
 
     let unlocked_since = Site::new("");
     unlocked_since.offer(1, json!({}));
-    unlocked_since.settings.take(&offer, &unlocked_since.file.fleet).unwrap();
+    unlocked_since.take(&offer);
     assert_eq!(modes(&unlocked_since.running(&[]))[0], ReplicationMode::Live);
 }
 
@@ -274,7 +274,7 @@ fn an_earlier_revision_is_taken_only_from_a_log_that_knows_the_later_one() {
         inherited: None,
         unpermitted: None,
     };
-    assert!(site.settings.take(&restored, &site.file.fleet).unwrap());
+    assert!(site.take(&restored));
 }
 
 #[test]
@@ -455,4 +455,28 @@ fn the_hub_subscribes_to_the_events_of_cameras_with_an_onvif_address() {
     let config = site.running(&[("onvif_events", InFile)]);
     let subscribed: Vec<_> = config.cameras.iter().map(|camera| camera.onvif_events).collect();
     assert_eq!(subscribed, [true, false, false, false]);
+}
+
+#[test]
+fn hours_wait_only_where_a_camera_of_the_hub_may_lose_by_them() {
+    let waits = |cameras: &Catalog, hub_waits: bool| {
+        let site = Site::new("");
+        let settings = json!({ "time_zone": "UTC", "footage": { "hours": "Mon" } });
+        let offer = SettingsOffer {
+            revision: 1,
+            settings: serde_json::from_value(settings).unwrap(),
+            known: None,
+            inherited: None,
+            unpermitted: hub_waits.then(Default::default),
+        };
+        site.settings.take(&offer, &site.file.fleet, cameras).unwrap();
+        let report = site.settings.apply(&mut site.file.clone()).unwrap();
+        report.exceptions.iter().any(|one| one.reason == Delayed)
+    };
+    let mut emptied = Catalog::default();
+    let change = json!({ "id": 1, "by": "eve", "at": 0, "force": true, "edits": [] });
+    emptied.record(serde_json::from_value(change).unwrap(), Ok(()));
+    assert!(!waits(&Catalog::default(), false));
+    assert!(waits(&Catalog::default(), true), "a replacement must not get what the hub still holds back");
+    assert!(waits(&emptied, false), "removing all cameras must not lift the wait");
 }

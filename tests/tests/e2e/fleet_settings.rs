@@ -30,7 +30,9 @@ fn three_sites_take_their_settings_without_losing_a_frame() {
         ensure!(status["settings"].is_null(), "settings have crossed a cut line: {:#}", status["settings"]);
         scene.rig.sites[OFFLINE].cable.heal()?;
         await_site(scene, OFFLINE, "on_demand", &[])?;
-        await_problems(scene, "retention_shortens", &["shop-1", "shop-2"])?;
+        await_delays(scene, &["shop-1", "shop-2"])?;
+        // Their footage is too young for the limit.
+        await_problems(scene, "retention_shortens", &[])?;
         await_problems(scene, "settings_not_applied", &[])?;
         await_value("the hub has the new tier", json!(["Cold", "None"]), || {
             Ok(json!([scene.why(0)?["known"]["spec"]["tier"], scene.why(STUBBORN)?["known"]["spec"]["tier"]]))
@@ -59,9 +61,9 @@ fn three_sites_take_their_settings_without_losing_a_frame() {
         scene.rig.kill_agent(0)?;
         scene.rig.start_agent(0)?;
         await_site(scene, 0, "never", &locked)?;
-        let problems = &scene.rig.sites[0].get("/status")?["problems"];
-        ensure!(sites_with(problems, "retention_shortens") == json!(["shop-1"]), "{problems:#}");
-        Ok(())
+        await_value("the site knows by itself that the limit deletes nothing", json!([]), || {
+            Ok(sites_with(&scene.rig.sites[0].get("/status")?["problems"], "retention_shortens"))
+        })
     });
 }
 
@@ -73,7 +75,7 @@ fn a_replacement_machine_inherits_the_locks_and_sends_nothing_before_it_has_them
         let (rig, machine) = (&scene.rig, &scene.rig.sites[0]);
         apply(scene, "never", "none")?;
         await_site(scene, 0, "never", &["keep_days_max delayed"])?;
-        await_problems(scene, "retention_shortens", &["shop-1"])?;
+        await_delays(scene, &["shop-1"])?;
         // The first machine never learns that the settings are loosened. The second has reported its locks.
         for _ in 0..2 {
             rig.kill_agent(0)?;
@@ -119,6 +121,17 @@ fn await_site(scene: &Scene, at: usize, replicate: &str, exceptions: &[&str]) ->
         let found: Vec<_> =
             found.map(|one| format!("{} {}", one["key"], one["reason"]).replace('"', "")).collect();
         Ok(json!([status["replicate"]["till-1/main"], found]))
+    })
+}
+
+fn await_delays(scene: &Scene, sites: &[&str]) -> anyhow::Result<()> {
+    await_value("the hub knows who delays its settings", json!(sites), || {
+        let status = scene.rig.hubs[0].get("/status")?;
+        let unapplied = status["unapplied_settings"].as_object().into_iter().flatten();
+        Ok(unapplied
+            .filter(|(_, all)| all.to_string().contains("delayed"))
+            .map(|(site, _)| site.as_str())
+            .collect())
     })
 }
 

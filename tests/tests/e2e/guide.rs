@@ -29,7 +29,7 @@ fn the_first_page_is_short() {
 
 #[test]
 fn the_first_page_leads_from_packages_to_replicated_footage() -> anyhow::Result<()> {
-    let [start_hub, add_site, join, add_found, add_by_url, check] = shell_blocks(PAGE)[..] else {
+    let [start_hub, add_site, join, add_found, add_by_url, check, limit] = shell_blocks(PAGE)[..] else {
         anyhow::bail!("the page has other steps than this test");
     };
     let dir = tempfile::tempdir()?;
@@ -43,7 +43,7 @@ fn the_first_page_leads_from_packages_to_replicated_footage() -> anyhow::Result<
     hub.run(start_hub)?;
     done("the hub is running");
     hub.run("rm -r holdfast-authority")?;
-    for shop in &shops {
+    let add_shop = |shop: &Shop| {
         let printed = hub.run(&shop.adapt(add_site))?;
         let join = join.replace("TOKEN", printed.split_whitespace().last().context("a token")?);
         ensure!(join.ends_with(&printed), "the hub printed another line than the page has: {printed}");
@@ -62,13 +62,25 @@ fn the_first_page_leads_from_packages_to_replicated_footage() -> anyhow::Result<
         add_with("different")?;
         hub.run(&shop.adapt(add_by_url))?;
         done("its cameras are added");
-    }
-    for shop in &shops {
-        shop.await_replicated_and_protected(&hub)?;
-    }
+        shop.await_replicated_and_protected(&hub)
+    };
+    add_shop(&shops[0])?;
     eventually(&hub, "holdfast status --json", |status| status["ok"] == true)?;
     let checked = hub.run(check)?;
     ensure!(checked.contains("https://hub.example.com:8443/"), "{checked}");
+    hub.run(limit)?;
+    add_shop(&shops[1])?;
+
+    // The limit waits at the hub and at both shops, and that is no problem anywhere.
+    for shop in &shops {
+        eventually(&hub, &shop.adapt("holdfast site settings shop-1 --json"), |view| {
+            let mut applied = view["applied"].as_array().into_iter().flatten();
+            applied.any(|one| one["key"] == "keep_days_max" && one["asked"] == "30" && one["due_us"].is_i64())
+        })?;
+        eventually(&shop.machine, "holdfast status --json", |status| status["ok"] == true)?;
+    }
+    eventually(&hub, "holdfast deletions --json", |list| list["deletions"][1].is_object())?;
+    eventually(&hub, "holdfast status --json", |status| status["ok"] == true)?;
     done("everything is recorded, replicated and protected");
 
     // ffmpeg works in its sandbox, inside that of the unit.

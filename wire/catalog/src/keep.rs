@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::settings::{Decimal, FootageSettings, SiteSettings};
 
+/// The name of the profile that `holdfast retention set --default --everywhere` writes.
+pub const EVERYWHERE_PROFILE: &str = "retention-everywhere";
+
 /// `keep_days_max` and `keep_gb_max`. `None` is not stated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Keep {

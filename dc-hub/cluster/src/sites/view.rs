@@ -96,5 +96,7 @@ fn retention(reported: &proto::AppliedRetention) -> AppliedRetention {
         floor_s: reported.floor_s.min(CENTURY_S),
         delay_s: reported.delay_s.min(CENTURY_S),
         limits: reported.limits.iter().take(LIMITS_MAX).filter_map(limit).collect(),
+        oldest_us: reported.oldest_us.map(wire::UnixMicros),
+        waiting_keep_s: (reported.waiting_keep_s > 0).then_some(reported.waiting_keep_s.min(CENTURY_S)),
     }
 }

@@ -11,21 +11,11 @@ use decide::control::earlier_at_sites::EarlierAtSites;
 use decide::control::waits::Wait;
 use wire::UnixMicros;
 
-use crate::retention::at_sites::{FEWER_HOURS, Knowledge, blind_spot, delayed_settings, retention};
+use crate::retention::at_sites::{Knowledge, NAMED_MAX, blind_spot, delayed_settings, named, retention};
 use crate::retention::preview::SiteChange;
-
-/// Sites that one sentence names.
-const NAMED_MAX: usize = 10;
 
 fn sites_of(wait: &Wait) -> impl Iterator<Item = &SiteId> {
     wait.spared.at_sites().into_iter().flat_map(|earlier| earlier.sites.keys())
-}
-
-fn named<'a>(sites: impl IntoIterator<Item = &'a SiteId>) -> Option<String> {
-    let sites = Vec::from_iter(sites);
-    let mut names = Vec::from_iter(sites.iter().take(NAMED_MAX).map(ToString::to_string));
-    names.extend((sites.len() > NAMED_MAX).then(|| format!("{} more", sites.len() - NAMED_MAX)));
-    (!names.is_empty()).then(|| names.join(", "))
 }
 
 /// When the change begins to delete: once the hub's wait is over, and the delay of the first of its sites too.
@@ -40,6 +30,14 @@ pub(super) fn is_left_to_sites(state: &ControlState, wait: &Wait) -> bool {
     let is_in_service =
         |site| state.site(site).is_some_and(|known| !known.revoked && known.removed.is_none());
     state.waits().is_over(wait) && sites_of(wait).all(is_in_service)
+}
+
+/// The recording that ends with a wait because it narrows the hours, in words.
+pub(super) fn lost_hours(state: &ControlState, wait: &Wait) -> Option<String> {
+    let narrowed = wait.spared.at_sites()?.sites.iter().filter(|(site, earlier)| {
+        state.fleet().site(site).is_some_and(|planned| earlier.records_more_than(&planned.plan.resolved))
+    });
+    Some(format!("recording at some hours at {}", named(narrowed.map(|(site, _)| site))?))
 }
 
 /// What wait `id` changes for footage that is older by `ahead`, and why the hub can't tell all of it. Only the holds count that
@@ -66,9 +64,6 @@ pub(super) fn shortenings(
         };
         if earlier.keeps_more_at_partner(asked) {
             unknown.entry("the partners of these sites may have the only copy").or_default().push(site);
-        }
-        if earlier.records_more_than(asked) {
-            unknown.entry(FEWER_HOURS).or_default().push(site);
         }
         if change.shortens() {
             blind_spot(&change, known).into_iter().for_each(|why| unknown.entry(why).or_default().push(site));

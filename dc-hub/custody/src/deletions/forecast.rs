@@ -36,6 +36,8 @@ pub(super) struct Forecast {
     pub(super) footage: Vec<DoomedFootage>,
     /// The loss is a case that its maker has deleted, and whose footage the hub keeps.
     pub(super) can_be_made_again: bool,
+    /// The loss is only of hours of recording.
+    pub(super) is_of_hours: bool,
 }
 
 impl Deletions {
@@ -94,6 +96,7 @@ impl Deletions {
                     loss,
                     footage: Vec::new(),
                     can_be_made_again,
+                    is_of_hours: false,
                 };
             }
             Spared::Hold { site, id } => match state.site(site).and_then(|site| site.spared_holds.get(id)) {
@@ -103,9 +106,19 @@ impl Deletions {
         };
         let losses = found.may_delete().then(|| loss(&found)).into_iter().chain(of_resumption(state, wait));
         let loss = losses.reduce(|footage, cases| format!("{footage} and {cases}"));
+        let hours = at_sites::lost_hours(state, wait);
+        let is_of_hours = loss.is_none() && hours.is_some();
+        let loss = loss.or(hours);
         found.deleted.sort_by_key(|one| Reverse(one.bytes));
         found.deleted.truncate(CAMERAS_NAMED_MAX);
-        Forecast { made: wire::clock::now(), newest, loss, footage: found.deleted, can_be_made_again: false }
+        Forecast {
+            made: wire::clock::now(),
+            newest,
+            loss,
+            footage: found.deleted,
+            can_be_made_again: false,
+            is_of_hours,
+        }
     }
 
     /// What the sites would delete if their footage were older by `ahead`.

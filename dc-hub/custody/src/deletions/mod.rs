@@ -96,6 +96,7 @@ impl Deletions {
                 asked_us: wait.asked,
                 due_us: at_sites::due(state, wait, now),
                 is_quiet: can_be_made_again || at_sites::is_left_to_sites(state, wait),
+                is_of_hours: forecasts.get(id).is_some_and(|forecast| forecast.is_of_hours),
                 loss,
                 footage,
             }

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::status::SiteLink;
+use api::status::{SiteLink, harmless_age_min};
 use catalog::keep::{Keep, SiteKeep};
 use catalog::settings::{ExceptionReason, SettingException};
 use decide::control::ControlState;
 use decide::control::retention::SiteRetention;
 use decide::control::storage::NodeRetention;
+use decide::control::waits::Wait;
 use decide::{CameraId, SiteId};
 use wire::UnixMicros;
 
@@ -16,6 +17,9 @@ use super::preview::SiteChange;
 
 /// More than a site that keeps up has on its way to the hub.
 const IN_TRANSIT_BYTES_MAX: u64 = 256 << 20;
+
+/// The number of sites that one sentence names.
+pub(crate) const NAMED_MAX: usize = 10;
 
 pub const FEWER_HOURS: &str = "these sites will no longer record at some times";
 
@@ -28,11 +32,22 @@ pub struct Knowledge<'a> {
     pub now: UnixMicros,
 }
 
+/// Lists the first of these sites for a sentence, and counts the rest. `None` if there are none.
+pub(crate) fn named<'a>(sites: impl IntoIterator<Item = &'a SiteId>) -> Option<String> {
+    let sites = Vec::from_iter(sites);
+    let mut names = Vec::from_iter(sites.iter().take(NAMED_MAX).map(ToString::to_string));
+    names.extend((sites.len() > NAMED_MAX).then(|| format!("{} more", sites.len() - NAMED_MAX)));
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
 /// Why the site may delete footage that isn't in the hub's timelines.
 pub fn blind_spot(change: &SiteChange, known: &Knowledge) -> Option<&'static str> {
     let (site, state) = (&change.site, known.state);
     if state.site(site).is_some_and(|known| known.revoked || known.removed.is_some()) {
         return Some("these sites are out of service, and may have footage that hasn't reached the hub");
+    }
+    if is_all_too_young(change, known) {
+        return None;
     }
     let modes = state.storage().policies.get(site);
     if modes.is_some_and(|modes| modes.values().any(|mode| mode.stays_at_site())) {
@@ -56,6 +71,41 @@ pub fn blind_spot(change: &SiteChange, known: &Knowledge) -> Option<&'static str
         is_long_away || link.single_copy.is_some_and(|only| only.at_site_bytes > IN_TRANSIT_BYTES_MAX)
     });
     is_behind.then_some("these sites may have footage that hasn't reached the hub")
+}
+
+/// Whether the change shortens only ages, and by the site's own word it has nothing that is nearly so old.
+fn is_all_too_young(change: &SiteChange, known: &Knowledge) -> bool {
+    let applied = known.links.get(&change.site).and_then(|link| link.outlook.retention.as_ref());
+    let Some(oldest) = applied.and_then(|applied| applied.oldest_us) else { return false };
+    let named = change.before.cameras.keys().chain(change.after.cameras.keys());
+    let pairs = named.map(|camera| (change.before.of(camera), change.after.of(camera)));
+    pairs.chain([(change.before.other_cameras, change.after.other_cameras)]).all(|(before, after)| {
+        let longer = after.widened_by(before);
+        after.bytes_max == longer.bytes_max
+            && (after.age_max == longer.age_max || after.age_max > Some(harmless_age_min(oldest, known.now)))
+    })
+}
+
+/// What a site has reported of its settings. A delayed one is due only when the hub's wait for it is over too.
+pub fn reported_exceptions(state: &ControlState, site: &SiteId, now: UnixMicros) -> Vec<SettingException> {
+    let mut exceptions =
+        state.fleet().report(site).map(|report| report.exceptions.clone()).unwrap_or_default();
+    for delayed in exceptions.iter_mut().filter(|one| one.reason == ExceptionReason::Delayed) {
+        let is_of_site =
+            |wait: &Wait| wait.spared.at_sites().is_some_and(|earlier| earlier.sites.contains_key(site));
+        delayed.due_us = delayed.due_us.max(last_due(state, is_of_site, now));
+    }
+    exceptions
+}
+
+/// When the last of these waits will be over. `None` if none of them runs.
+pub fn last_due(
+    state: &ControlState,
+    is_meant: impl Fn(&Wait) -> bool,
+    now: UnixMicros,
+) -> Option<UnixMicros> {
+    let waits = state.waits();
+    waits.running().filter(|(_, wait)| is_meant(wait)).map(|(_, wait)| waits.due(wait, now)).max()
 }
 
 /// The limits on ages are shorter by `ahead`.

@@ -12,9 +12,10 @@ use axum::{Extension, Json};
 use cluster::relay::{Call, Payload, Relay, call};
 use cluster::{NodeContext, sharing};
 use control_log::ControlLog;
+use decide::control::fleet::Profile;
 use decide::control::retention::{RETENTION_CHANGES_MAX, RetentionChange, RetentionScope};
 use decide::control::storage::NodeRetention;
-use decide::control::{CommandRefusal, ControlCommand, ControlState, LogPosition};
+use decide::control::{CommandRefusal, ControlCommand, ControlState, LogFormat, LogPosition};
 use decide::{CameraId, SiteId};
 use serve::{ApiError, AuditDetails, ErrorKind, Reach, needs};
 use tokio::sync::Semaphore;
@@ -22,7 +23,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::preview::{SiteChange, holds_after_the_wait};
-use super::{HubRetention, after_the_wait, rules};
+use super::{HubRetention, after_the_wait, at_sites, rules};
 use crate::storage::Storage;
 
 // What changed rules would delete at the hub.
@@ -82,13 +83,29 @@ async fn change_retention(
     if !(1..=RETENTION_CHANGES_MAX).contains(&asked.rules.len()) {
         return Err(ApiError::invalid("rules", format!("there must be 1 to {RETENTION_CHANGES_MAX}")));
     }
-    let changes = asked.rules.iter().map(rules::change).collect::<Result<Vec<_>, _>>()?;
+    let mut changes = asked.rules.iter().map(rules::change).collect::<Result<Vec<_>, _>>()?;
     let state = api.log.state();
+    if state.fleet().copied_default_age().is_some()
+        && api.log.do_all_members_read(LogFormat::INHERITED_RETENTION)
+    {
+        let present = state.retention_rules().default;
+        // A request that changes only the size repeats the age, without asking for it.
+        let states_default = |change: &&mut RetentionChange| {
+            let is_of_size = change.rule.age == present.age && change.rule.bytes != present.bytes;
+            change.scope == RetentionScope::Default && change.rule.age.is_some() && !is_of_size
+        };
+        changes
+            .iter_mut()
+            .filter(states_default)
+            .for_each(|change| change.scope = RetentionScope::DefaultAndCopies);
+    }
     if changes.iter().any(|change| api.check_known(&state, change, &Cameras::new()).is_err()) {
         let elsewhere = api.cameras_at_full_nodes(&state).await;
         changes.iter().try_for_each(|change| api.check_known(&state, change, &elsewhere))?;
     }
     let mut answer = api.deleted_at_hub(&state, &changes).await?;
+    let after = changed(&state, &changes).ok().flatten();
+    let exempt = exempt_from_default(after.as_ref().unwrap_or(&state), &changes);
     if !asked.dry_run {
         if answer.may_delete() && !asked.accept_deletion {
             let detail = format!("this deletes {}: see a dry run, then set `accept_deletion`", loss(&answer));
@@ -103,6 +120,7 @@ async fn change_retention(
     if answer.may_delete() {
         answer.message += &after_the_wait(&state);
     }
+    answer.message.extend(exempt);
     if answer.is_change && !asked.dry_run {
         tracing::info!(by = caller.acting_as(&asked.by), "{}", answer.message);
     }
@@ -127,6 +145,29 @@ fn changed(
         Err(CommandRefusal::NoChange) => Ok(None),
         Err(refusal) => Err(refusal),
     }
+}
+
+/// The sentences that say what a new default age doesn't reach, each with its leading full stop.
+fn exempt_from_default(after: &ControlState, changes: &[RetentionChange]) -> Vec<String> {
+    let is_default = |change: &RetentionChange| {
+        matches!(change.scope, RetentionScope::Default | RetentionScope::DefaultAndCopies)
+    };
+    let Some(age) = after.retention_rules().default.age.filter(|_| changes.iter().any(is_default)) else {
+        return Vec::new();
+    };
+    let sites = after.retention_rules().sites.iter();
+    let exempt =
+        sites.filter(|(_, rules)| rules.site.age.is_some_and(|own| own != age)).map(|(site, _)| site);
+    let exempt = at_sites::named(exempt)
+        .map(|sites| format!(". These have another limit of their own, which wins: {sites}"));
+    let profiles = after.fleet().profiles();
+    let at_sites = Profile::position_of_default(profiles)
+        .and_then(|at| profiles[at].settings.site.footage.keep_days_max);
+    let at_sites = at_sites.filter(|days| age.at_most().map(rules::days) != Some(f64::from(*days)));
+    let at_sites = at_sites.map(|days| {
+        format!(". The sites keep their own copies for {days} days, which `--everywhere` changes too")
+    });
+    exempt.into_iter().chain(at_sites).collect()
 }
 
 fn nothing_deleted(is_change: bool) -> RetentionChanged {
@@ -229,7 +270,7 @@ impl RetentionApi {
         elsewhere: &Cameras,
     ) -> Result<(), ApiError> {
         let (name, camera) = match &change.scope {
-            RetentionScope::Default => return Ok(()),
+            RetentionScope::Default | RetentionScope::DefaultAndCopies => return Ok(()),
             RetentionScope::Site(site) => (site.as_str(), None),
             RetentionScope::Camera(camera) => (camera.site(), Some(camera)),
         };

@@ -3,10 +3,12 @@
 //! A copy for which nobody has set a limit is measured by the limit of the other one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{AppliedLimit, AppliedRetention, KeptLonger};
 use catalog::keep::SiteKeep;
+use decide::control::SiteRecord;
 use decide::control::retention::SiteRetention;
 use decide::{CameraId, SiteId};
 
@@ -36,12 +38,27 @@ pub fn kept_longer(known: &Knowledge, locked: Option<Duration>) -> Vec<KeptLonge
             partners.entry(&limit.site).or_default().push((machine, limit));
         }
     }
-    let sites = known.state.sites().iter().filter(|(_, site)| site.removed.is_none());
-    sites
-        .flat_map(|(site, _)| {
-            of_site(known, site, partners.get(site.as_str()).map_or(&[], Vec::as_slice), locked)
-        })
-        .collect()
+    let longer = |(site, record): (&SiteId, &Arc<SiteRecord>)| match record.removed {
+        None => of_site(known, site, partners.get(site.as_str()).map_or(&[], Vec::as_slice), locked),
+        Some(_) => Vec::from_iter(of_removed_site(known, site)),
+    };
+    known.state.sites().iter().flat_map(longer).collect()
+}
+
+/// No plan changes a removed site, so the hub may keep its footage for longer than its profiles ask by now. A limit that was stated
+/// for the site itself is as asked.
+fn of_removed_site(known: &Knowledge, site: &SiteId) -> Option<KeptLonger> {
+    let state = known.state;
+    let plan = state.fleet().site(site).map(|planned| planned.plan.clone()).unwrap_or_default();
+    if state.site_rule(site).age != plan.resolved.hub.age {
+        return None;
+    }
+    let labels = state.accounts().labels(site).cloned().unwrap_or_default();
+    let asked = plan.resolved_with(state.fleet().profiles(), &labels).resolved.hub.age;
+    let asked = asked.or(state.retention_rules().default.age)?.at_most()?;
+    let kept = state.retention_rules().of_site(site, known.configured).other_cameras.age_max;
+    let why = "no profile changes a removed site; see `holdfast retention set`";
+    Place::new("hub", asked, kept, why).if_longer(site, None)
 }
 
 fn of_site(

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use api::status::{DifferingRetention, KeptLonger, SiteLink, human};
+use api::status::{CopiedRetention, DifferingRetention, KeptLonger, SiteLink, human};
 use archive::ArchiveReader;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::retention::{OwedLedgers, PRUNING_MARGIN, PruningRules};
@@ -145,6 +145,22 @@ pub fn after_the_wait(state: &ControlState) -> String {
             human::duration(wait)
         ),
     }
+}
+
+/// `None` unless the hub has a default, and sites have a copy of another one that wins over it.
+pub fn copied(state: &ControlState) -> Option<CopiedRetention> {
+    let default = state.retention_rules().default.age?;
+    let copied = state.fleet().copied_default_age().filter(|copied| *copied != default)?;
+    let sites = state
+        .sites_with_copied_default()
+        .into_iter()
+        .filter(|site| state.site_rule(site).age == Some(copied));
+    let sites = Vec::from_iter(sites.map(String::from));
+    (!sites.is_empty()).then(|| CopiedRetention {
+        default_days: default.at_most().map(rules::days),
+        copied_days: copied.at_most().map(rules::days),
+        sites,
+    })
 }
 
 /// `None` if the nodes agree, or a stated default takes the place of what they disagree on. `rules` are those by which this node

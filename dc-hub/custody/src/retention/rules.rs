@@ -13,7 +13,7 @@ use serve::ApiError;
 const DAY_S: f64 = 86_400.0;
 const GB: f64 = 1e9;
 
-fn days(time: Duration) -> f64 {
+pub(super) fn days(time: Duration) -> f64 {
     time.as_secs_f64() / DAY_S
 }
 

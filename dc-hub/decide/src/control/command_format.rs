@@ -8,6 +8,7 @@ use super::command::ControlCommand;
 use super::fleet::{CameraChanges, FleetCommand, Settings};
 use super::format::LogFormat;
 use super::join::JoinCommand;
+use super::retention::RetentionScope;
 use super::storage::StorageCommand;
 use super::waits::WaitCommand;
 
@@ -39,6 +40,11 @@ impl ControlCommand {
             }
             Self::Storage(StorageCommand::BeginPruning) => LogFormat::PRUNING,
             Self::Issuers(_) | Self::Storage(_) => LogFormat::ONE_HUB,
+            Self::ChangeRetention { changes, .. }
+                if changes.iter().any(|change| change.scope == RetentionScope::DefaultAndCopies) =>
+            {
+                LogFormat::INHERITED_RETENTION
+            }
             Self::Expire(_) | Self::ChangeRetention { .. } => LogFormat::OBJECT_STORE,
             Self::Accounts(command) => of_account_command(command),
             Self::Cameras { command, .. } => of_camera_command(command),
@@ -64,7 +70,15 @@ fn of_fleet_command(command: &FleetCommand) -> LogFormat {
     let networks =
         part.sites.iter().flat_map(|site| &site.camera_networks).map(|_| LogFormat::FLEET_NETWORKS);
     let history = part.history_bytes_max.map(|_| LogFormat::SHORT_HISTORY);
-    settings.map(of_settings).chain(cameras).chain(networks).chain(history).max().unwrap_or(LogFormat::FLEET)
+    let default_rule = part.default_rule.map(|_| LogFormat::INHERITED_RETENTION);
+    settings
+        .map(of_settings)
+        .chain(cameras)
+        .chain(networks)
+        .chain(history)
+        .chain(default_rule)
+        .max()
+        .unwrap_or(LogFormat::FLEET)
 }
 
 fn of_camera_changes(changes: &CameraChanges) -> LogFormat {

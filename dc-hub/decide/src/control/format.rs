@@ -79,6 +79,8 @@ impl LogFormat {
     pub const ENCRYPTION: Self = Self(10);
     /// The fleet states the rate of a site's line, and operators accept lines that are too thin.
     pub const LINES: Self = Self(11);
+    /// The profile for all sites sets the hub's default retention, instead of giving each site a copy.
+    pub const INHERITED_RETENTION: Self = Self(11);
     pub const NEWEST: Self = Self::LINES;
 
     pub fn is_first(&self) -> bool {

@@ -33,6 +33,8 @@ pub enum RetentionScope {
     Default,
     Site(SiteId),
     Camera(CameraId),
+    /// The default, which also replaces the [copies](super::fleet::FleetRecord::copied_default_age) that sites have of an earlier one.
+    DefaultAndCopies,
 }
 
 /// Replaces a rule. An empty rule removes it.

@@ -19,6 +19,7 @@ use custody::retention::http::RetentionApi;
 use decide::SiteId;
 use decide::control::fleet::{FleetCommand, FleetRefusal, RevisionPart};
 use decide::control::retention::RETENTION_CHANGES_MAX;
+use decide::control::storage::NodeRetention;
 use decide::control::{ControlCommand, ControlState};
 use recorder::recording::camera::own_addresses;
 use serve::{ApiError, AuditDetails, ErrorKind};
@@ -78,6 +79,11 @@ impl FleetApi {
 
     pub(super) fn links(&self) -> BTreeMap<SiteId, SiteLink> {
         (self.hub.links)()
+    }
+
+    /// The retention in the nodes' files.
+    pub(super) fn configured_retention(&self, state: &ControlState) -> NodeRetention {
+        self.retention.configured(state)
     }
 
     pub(super) fn forbidden(&self) -> BTreeSet<SiteId> {
@@ -150,11 +156,16 @@ impl FleetApi {
         let (found, notes) =
             (deletion::shortenings(planned, &known), super::at_sites::notes(planned, &known, new_floor));
         let plan = &mut planned.plan;
-        for changes in found.at_hub.chunks(RETENTION_CHANGES_MAX) {
-            let at_hub = self.retention.deleted_at_hub(state, changes).await?;
+        let only_default = (found.at_hub.is_empty() && found.of_default.is_some()).then_some(&[][..]);
+        for of_sites in found.at_hub.chunks(RETENTION_CHANGES_MAX - 1).chain(only_default) {
+            let changes = Vec::from_iter(found.of_default.iter().chain(of_sites).cloned());
+            let at_hub = self.retention.deleted_at_hub(state, &changes).await?;
             plan.deleted_at_hub.extend(at_hub.deleted);
             plan.unknown.extend(at_hub.unknown);
         }
+        // Each of several previews names what the default deletes.
+        let mut named = BTreeSet::new();
+        plan.deleted_at_hub.retain(|one| named.insert((one.site.clone(), one.camera.clone())));
         if !plan.deleted_at_hub.is_empty() && !state.shorten_after().is_zero() {
             plan.notes.push(format!(
                 "the hub deletes its footage{}",

@@ -18,6 +18,8 @@ const SITE_DELAY: Duration = Duration::from_secs(86_400);
 /// Sites that haven't joined are left out: the hub has nothing of them, and can't know what they have.
 #[derive(Default)]
 pub(super) struct Shortenings {
+    /// The change of the hub's default, on which those of sites build.
+    pub(super) of_default: Option<RetentionChange>,
     pub(super) at_hub: Vec<RetentionChange>,
     /// With the ages as they are today of the footage that is due after the delay.
     pub(super) at_sites: Vec<SiteChange>,
@@ -26,6 +28,8 @@ pub(super) struct Shortenings {
 
 pub(super) fn shortenings(planned: &Planned, known: &Knowledge) -> Shortenings {
     let (state, none, mut found) = (known.state, SiteSettings::default(), Shortenings::default());
+    let default_rule = planned.parts.iter().find_map(|part| part.default_rule);
+    found.of_default = default_rule.map(|rule| RetentionChange { scope: RetentionScope::Default, rule });
     for change in planned.sites().filter(|change| state.site(&change.site).is_some()) {
         let site = &change.site;
         let scope = RetentionScope::Site(site.clone());

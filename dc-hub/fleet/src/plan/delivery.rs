@@ -2,6 +2,7 @@
 
 use api::fleet::{DeliveryState, SiteDelivery};
 use api::status::human;
+use custody::retention::at_sites::reported_exceptions;
 use decide::control::ControlState;
 
 use super::passwords::Keyring;
@@ -16,14 +17,15 @@ pub(super) struct Contact {
 }
 
 pub(super) fn delivery(state: &ControlState, site: &Present, contact: Contact) -> SiteDelivery {
-    let exceptions =
-        state.fleet().report(&site.id).map(|report| report.exceptions.clone()).unwrap_or_default();
+    let exceptions = reported_exceptions(state, &site.id, wire::clock::wall());
     let (state, detail) = if !site.has_joined() {
         (DeliveryState::NotJoined, lost_passwords(state, site).unwrap_or_default())
     } else if let Some(why) = site.rejection() {
         (DeliveryState::Rejected, why.to_string())
     } else if let Some(why) = waits_for(state, site, contact) {
         (DeliveryState::Waiting, why)
+    } else if site.lacks_common_profiles() && !site.is_out_of_service() {
+        (DeliveryState::Waiting, "it has joined without its profiles: apply the fleet again".to_owned())
     } else {
         (DeliveryState::Applied, String::new())
     };

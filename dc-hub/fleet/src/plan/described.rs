@@ -15,7 +15,7 @@ use super::draft::{Draft, Planned, Target};
 use super::passwords::Keyring;
 use super::present::{self, Present};
 use super::settings::{LABELS_MAX, checked, checked_labels, keys, shown};
-use super::{partners, streams};
+use super::{default_age, partners, streams, unasked};
 
 pub(super) const PROFILES_MAX: usize = 256;
 /// Of all profiles together, which are one entry of the log.
@@ -41,7 +41,7 @@ pub(super) fn plan(state: &ControlState, asked: &ApplyFleet, author: &Author) ->
     let keyring = Keyring::new(draft.key());
     let mut planner =
         Planner { asked, author, keyring, draft, only, profiles: Vec::new(), named: Vec::new() };
-    let touched = planner.profiles(state.fleet().profiles())?;
+    let touched = planner.profiles(state)?;
     let (mut described, mut chosen) = (BTreeSet::new(), 0);
     for site in &asked.fleet.sites {
         let place = format!("site {}", excerpt(&site.id));
@@ -70,7 +70,7 @@ pub(super) fn plan(state: &ControlState, asked: &ApplyFleet, author: &Author) ->
     Ok(planned)
 }
 
-/// Replaces the site's own settings, but not its partner. Its rule of retention at the hub becomes what they and its profiles say.
+/// Replaces the site's own settings, but not its partner. It also gets its profiles, except for a shorter retention.
 pub(super) fn plan_site(
     state: &ControlState,
     site: &SiteId,
@@ -80,13 +80,37 @@ pub(super) fn plan_site(
     let (mut draft, site) = (Draft::new(state, author), Present::of(state, site));
     let place = format!("site {}", site.id);
     let own = Settings { partner: site.plan().own.partner, ..checked(settings, &place, &mut draft.errors) };
-    let plan = SitePlan { own, ..site.plan() }.resolved_with(state.fleet().profiles(), &site.labels);
+    let mut plan = SitePlan { own, ..site.plan() }.resolved_with(state.fleet().profiles(), &site.labels);
+    if site.has_joined() {
+        let by_profiles = plan.resolved.clone();
+        unasked::keep_footage(&site, &mut plan);
+        if plan.resolved != by_profiles {
+            draft.notes.add("these sites keep their retention, although their profiles have another that `holdfast apply` gives them", &site.id);
+        }
+    }
     check_combined(&plan, &place, &mut draft);
     streams::check(&site, &plan, &CameraChanges::default(), &mut draft.errors);
     if *settings != shown(&site.own()) || plan.resolved != site.settings() {
         draft.set_site(&site, Target { rule: plan.resolved.hub, ..Target::new(&site, Some(plan)) });
     }
     draft.finish(&format!("settings of {}: ", site.id))
+}
+
+/// Gives new sites their profiles. One that has got a plan in the meantime stays as it is.
+pub(super) fn plan_newcomers(
+    state: &ControlState,
+    sites: &[SiteId],
+    author: &Author,
+) -> Result<Planned, String> {
+    let mut draft = Draft::new(state, author);
+    for site in sites.iter().map(|id| Present::of(state, id)).filter(|site| site.planned.is_none()) {
+        let plan = site.replanned();
+        check_combined(&plan, &format!("site {}", site.id), &mut draft);
+        draft.set_site(&site, Target { rule: plan.resolved.hub, ..Target::new(&site, Some(plan)) });
+    }
+    let planned = draft.finish("profiles of new sites: ")?;
+    check_growth(state, &planned)?;
+    Ok(planned)
 }
 
 fn check_size(fleet: &FleetDescription) -> Result<(), String> {
@@ -145,7 +169,7 @@ fn check_combined(plan: &SitePlan, place: &str, draft: &mut Draft) {
 
 impl Planner<'_> {
     /// Returns the profiles whose sites are to be looked at: those that are named or removed, before and after.
-    fn profiles(&mut self, stored: &[Profile]) -> Result<Vec<Profile>, String> {
+    fn profiles(&mut self, state: &ControlState) -> Result<Vec<Profile>, String> {
         let mut named: Vec<Profile> = Vec::new();
         for profile in &self.asked.fleet.profiles {
             let (name, errors) = (profile.name.clone(), &mut self.draft.errors);
@@ -165,7 +189,7 @@ impl Planner<'_> {
         }));
         let (mut touched, mut in_order) = (named.clone(), named.iter().cloned());
         // The named ones take the places of their predecessors, in their new order.
-        for profile in stored {
+        for profile in state.fleet().profiles() {
             if self.asked.prune || named.iter().any(|other| other.name == profile.name) {
                 touched.push(profile.clone());
                 self.profiles.extend(in_order.next());
@@ -178,8 +202,9 @@ impl Planner<'_> {
         check_count("profiles", self.profiles.len(), PROFILES_MAX)?;
         let bytes = serde_json::to_vec(&self.profiles).map_or(0, |json| json.len());
         check_count("bytes of profiles", bytes, PROFILES_BYTES_MAX)?;
+        let default_rule = default_age::take(&mut self.profiles, state, self.asked);
         if self.only.is_empty() {
-            self.draft.set_profiles(&self.profiles);
+            self.draft.set_profiles(&self.profiles, default_rule);
         }
         Ok(touched)
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use api::fleet::{ChangeAction, FleetChange, FleetPlan};
+use api::fleet::{ChangeAction, FleetChange, FleetPlan, FleetProfile};
 use api::status::human;
 use catalog::CameraEdit;
 use catalog::settings::ExceptionReason;
@@ -15,6 +15,7 @@ use decide::control::{ControlState, LogFormat};
 use recorder::recording::camera::AddressRange;
 
 use super::cameras::Author;
+use super::default_age;
 use super::findings::{Errors, Notes};
 use super::present::Present;
 use super::settings::{Keys, camera_keys, keys, label_keys, network_keys};
@@ -33,6 +34,8 @@ pub(super) struct Draft<'a> {
     pub(super) errors: Errors,
     changes: Vec<FleetChange>,
     profiles: Option<Vec<Profile>>,
+    /// The hub's default retention, if the plan states it.
+    default_rule: Option<RetentionRule>,
     sites: Vec<SiteChange>,
     /// The cameras with settings of their own, of all sites that were set.
     pub(super) cameras_with_settings: usize,
@@ -104,6 +107,7 @@ impl<'a> Draft<'a> {
             errors,
             changes: Vec::new(),
             profiles: None,
+            default_rule: None,
             sites: Vec::new(),
             cameras_with_settings: 0,
         }
@@ -113,8 +117,23 @@ impl<'a> Draft<'a> {
         self.state.fleet().key().unwrap_or(self.author.spare_key)
     }
 
-    pub(super) fn set_profiles(&mut self, after: &[Profile]) {
-        let before = self.state.fleet().profiles();
+    /// Call it before any site is set.
+    pub(super) fn set_profiles(&mut self, stored: &[Profile], default_rule: Option<RetentionRule>) {
+        let present_default = self.state.retention_rules().default;
+        let before = default_age::described(self.state.fleet().profiles(), present_default);
+        let after = default_age::described(stored, default_rule.unwrap_or(present_default));
+        self.list_profiles(&before, &after);
+        let loses_profile =
+            Profile::position_of_default(&before).is_some() && Profile::position_of_default(&after).is_none();
+        if loses_profile && default_rule.is_none() && present_default.age.is_some() {
+            let note = "the hub's default retention stays until `holdfast retention unset --default`, also without this profile";
+            self.notes.add(note, FleetProfile::EVERYWHERE);
+        }
+        self.profiles = (self.state.fleet().profiles() != stored).then(|| stored.to_vec());
+        self.default_rule = default_rule;
+    }
+
+    fn list_profiles(&mut self, before: &[Profile], after: &[Profile]) {
         let subject = |name: &str| FleetChange { profile: Some(name.to_owned()), ..line() };
         let named = |all: &[Profile], name: &str| all.iter().position(|profile| profile.name == name);
         let stated = |profile: &Profile| -> Keys {
@@ -143,7 +162,6 @@ impl<'a> Draft<'a> {
             }
             self.changes.extend(differences(&subject(name), &old, &new));
         }
-        self.profiles = (before != after).then(|| after.to_vec());
     }
 
     pub(super) fn set_site(&mut self, site: &Present, target: Target) {
@@ -168,7 +186,15 @@ impl<'a> Draft<'a> {
             let action = if plan.is_some() { ChangeAction::Add } else { ChangeAction::Remove };
             self.changes.push(FleetChange { action, ..subject.clone() });
         }
-        let (old, new) = (keys(&before), keys(&Settings { hub: rule, ..wanted.resolved.clone() }));
+        let mut earlier = before.clone();
+        let mut later = Settings { hub: rule, ..wanted.resolved.clone() };
+        // A limit that moves between the site and the default isn't removed.
+        if let Some(default) = self.default_rule {
+            earlier.hub.age = earlier.hub.age.or(self.state.retention_rules().default.age);
+            later.hub.age = later.hub.age.or(default.age);
+        }
+        let old = keys(&earlier);
+        let new = keys(&later);
         // A setting that moves between a profile and the site changes nothing now, but matters for later.
         let origins = |plan: &SitePlan| -> Keys {
             let own = keys(&plan.own).into_iter().filter(|(key, _)| old.get(key) == new.get(key));
@@ -257,6 +283,7 @@ impl<'a> Draft<'a> {
         let (message, key) = (format!("{cause}{}", self.summary()), self.key());
         let empty = RevisionPart {
             history_bytes_max: None,
+            default_rule: None,
             number: revision + 1,
             id: self.author.seed,
             by: self.author.by.clone(),
@@ -279,7 +306,15 @@ impl<'a> Draft<'a> {
             room = room.saturating_sub(bytes);
         }
         // Last, so that an apply that is repeated after an interruption still finds the sites of the old profiles.
-        parts.extend(self.profiles.map(|profiles| RevisionPart { profiles: Some(profiles), ..empty }));
+        parts
+            .extend(self.profiles.map(|profiles| RevisionPart { profiles: Some(profiles), ..empty.clone() }));
+        // First, so that no site inherits the earlier default in between.
+        if let Some(rule) = self.default_rule.filter(|rule| *rule != self.state.retention_rules().default) {
+            match parts.first_mut() {
+                Some(first) => first.default_rule = Some(rule),
+                None => parts.push(RevisionPart { default_rule: Some(rule), ..empty }),
+            }
+        }
         if self.changes.is_empty() {
             parts.clear();
         }

@@ -14,6 +14,7 @@ use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::http::header;
 use axum::response::IntoResponse;
 use axum::{Extension, Json};
+use custody::retention::at_sites::Knowledge;
 use decide::SiteId;
 use decide::control::ControlState;
 use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Reach, needs};
@@ -28,7 +29,7 @@ use super::present::{self, Present};
 use super::protection::{self, NodeAddresses};
 use super::settings::shown;
 use super::steps::{self, Sight};
-use super::{described, partners, roll_back};
+use super::{applied, described, partners, roll_back};
 
 type App = State<Arc<FleetApi>>;
 
@@ -193,12 +194,18 @@ async fn get_site_settings(
     let site = existing(&state, &site)?;
     let ignores = site.plan().ignore_profiles;
     let profiles = state.fleet().profiles().iter().filter(|one| !ignores && one.matches(&site.labels));
-    let is_site_connected = api.links().get(&site.id).is_some_and(|link| link.connected);
+    let links = api.links();
+    let is_site_connected = links.get(&site.id).is_some_and(|link| link.connected);
+    let configured = api.configured_retention(&state);
+    let known = Knowledge { state: &state, links: &links, configured, now: wire::clock::wall() };
+    let mut combined = site.settings();
+    combined.hub.age = combined.hub.age.or(state.retention_rules().default.age);
     let held = site.planned.into_iter().flat_map(|planned| &planned.held);
     Ok(Json(SiteSettingsView {
         planned_cameras: held.map(|(id, camera)| (id.clone(), camera.name.clone())).collect(),
         own: shown(&site.own()),
-        combined: shown(&site.settings()),
+        combined: shown(&combined),
+        applied: applied::settings(&site, &known),
         profiles: profiles.map(|profile| profile.name.clone()).collect(),
         delivery: delivery(&state, &site, Contact { is_site_connected, has_majority: api.has_majority() }),
     }))

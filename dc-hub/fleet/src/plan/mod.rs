@@ -3,9 +3,11 @@
 //! A planner reads the control log's state and fills a `Draft`: the plan for people, and the entries that carry it out. Only
 //! [`http`], `changes`, `newcomers` and `release` do input or output.
 
+mod applied;
 mod at_sites;
 mod cameras;
 pub mod changes;
+mod default_age;
 pub mod deletion;
 mod delivery;
 mod described;
@@ -25,3 +27,4 @@ pub mod steps;
 mod streams;
 #[cfg(test)]
 mod tests;
+mod unasked;

@@ -9,6 +9,7 @@ use decide::SiteId;
 use decide::control::ControlState;
 use decide::control::fleet::{Labels, PlannedSite, Settings, SitePlan};
 
+use super::default_age;
 use super::settings::{shown, shown_labels};
 
 pub(super) struct Present<'a> {
@@ -28,7 +29,8 @@ pub(super) fn sites(state: &ControlState) -> impl Iterator<Item = Present<'_>> {
 
 /// Applying it changes nothing.
 pub(super) fn description(state: &ControlState) -> FleetDescription {
-    let profiles = state.fleet().profiles().iter().map(|profile| FleetProfile {
+    let profiles = default_age::described(state.fleet().profiles(), state.retention_rules().default);
+    let profiles = profiles.iter().map(|profile| FleetProfile {
         name: profile.name.clone(),
         labels: shown_labels(&profile.labels),
         settings: shown(&profile.settings),
@@ -105,11 +107,22 @@ impl<'a> Present<'a> {
         own
     }
 
+    /// The plan that its own settings and the present profiles would give.
+    pub(super) fn replanned(&self) -> SitePlan {
+        SitePlan { own: self.own(), ..self.plan() }.resolved_with(self.state.fleet().profiles(), &self.labels)
+    }
+
+    /// Whether it was never planned, although a profile for all sites has settings for it.
+    pub(super) fn lacks_common_profiles(&self) -> bool {
+        let for_all = || SitePlan::default().resolved_with(self.state.fleet().profiles(), &Labels::new());
+        self.planned.is_none() && for_all() != SitePlan::default()
+    }
+
     /// A plan that gives the present settings with the present profiles and labels. It ignores the profiles if they don't
     /// explain the site, as after a change of its labels or an apply to a part of the fleet.
     pub(super) fn explained(&self) -> SitePlan {
-        let (settings, plan) = (self.settings(), SitePlan { own: self.own(), ..self.plan() });
-        let plan = plan.resolved_with(self.state.fleet().profiles(), &self.labels);
+        let settings = self.settings();
+        let plan = self.replanned();
         if plan.resolved == settings {
             return plan;
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use decide::SiteId;
 use decide::control::ControlState;
 use decide::control::fleet::{ReplacedSite, Revision};
+use decide::control::retention::RetentionRule;
 
 use super::cameras::{Author, CameraPlanner};
 use super::draft::{Draft, Planned, Target};
@@ -24,9 +25,12 @@ pub(super) fn plan(state: &ControlState, to: Option<u64>, author: &Author) -> Re
         history.iter().filter(|later| later.number > to).map(AsRef::as_ref).collect();
     let mut draft = Draft::new(state, author);
     let keyring = Keyring::new(draft.key());
-    if let Some(profiles) = undone.iter().find_map(|revision| revision.profiles.as_ref()) {
-        draft.set_profiles(profiles);
-    }
+    let profiles = undone.iter().find_map(|revision| revision.profiles.as_deref());
+    let default_rule = undone.iter().find_map(|revision| revision.default_rule);
+    // No revision changes the default limit on the size.
+    let default_rule =
+        default_rule.map(|earlier| RetentionRule { age: earlier.age, ..state.retention_rules().default });
+    draft.set_profiles(profiles.map_or(state.fleet().profiles(), Vec::as_slice), default_rule);
     for (id, mut earlier) in earliest(&undone) {
         let (site, place) = (Present::of(state, id), format!("site {id}"));
         if site.is_out_of_service() {

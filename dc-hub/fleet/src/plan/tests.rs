@@ -1,7 +1,9 @@
 //! Plans are carried out on the control log's real state machine.
 
+mod hours;
 mod networks;
 mod partners;
+mod retention;
 mod steps;
 mod streams;
 

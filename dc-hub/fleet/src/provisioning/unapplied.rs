@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use catalog::settings::{ExceptionReason, SettingException};
 use catalog::{Catalog, ChangeId};
-use custody::retention::at_sites::delayed_settings;
+use custody::retention::at_sites::{delayed_settings, reported_exceptions};
 use decide::control::ControlState;
 use wire::text::excerpt;
 
@@ -12,9 +12,8 @@ use wire::text::excerpt;
 pub fn unapplied_settings(state: &ControlState) -> BTreeMap<String, Vec<SettingException>> {
     let (fleet, mut sites) = (state.fleet(), BTreeMap::new());
     for (site, _) in state.sites().iter().filter(|(_, known)| known.removed.is_none()) {
-        let reported = fleet.report(site).into_iter().flat_map(|report| &report.exceptions);
-        let mut exceptions: Vec<_> =
-            reported.filter(|one| one.reason != ExceptionReason::InFile).cloned().collect();
+        let mut exceptions = reported_exceptions(state, site, wire::clock::wall());
+        exceptions.retain(|one| one.reason != ExceptionReason::InFile);
         if let Some((planned, mirror)) = fleet.site(site).zip(state.camera_catalogs().get(site)) {
             exceptions.extend(planned.queued.iter().filter_map(|change| rejected(&mirror.catalog, *change)));
         }

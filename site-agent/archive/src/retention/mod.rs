@@ -328,6 +328,8 @@ impl RetentionWorker {
         };
         let plan = plan::plan(rules, &state, segments, STEP);
         (self.making_room, self.freeing_inodes) = (plan.making_room, plan.freeing_inodes);
+        let has_all_disks = self.archive.disks().all().iter().all(|disk| free.contains_key(&disk.number()));
+        let is_all_surveyed = has_all_disks && in_force.is_empty() && !self.archive.is_index_lost();
         self.status.record_step(status::StepFindings {
             free_bytes: free.values().sum(),
             ballast_bytes: self
@@ -345,6 +347,7 @@ impl RetentionWorker {
                         || eviction::has_stopped_sites(&self.archive)),
             out_of_inodes: !plan.out_of_inodes.is_empty(),
             holds: in_force.len(),
+            oldest: is_all_surveyed.then(|| self.survey.oldest().unwrap_or(now.wall)),
             kept_bytes: kept.map(|kept| kept.values().sum()),
             unknown: held_now.unknown.clone(),
             undeletable: self.archive.undeletable_message(),

@@ -3,6 +3,7 @@
 use api::status::Retention;
 use parking_lot::Mutex;
 use service::metrics::Encoder;
+use wire::UnixMicros;
 use wire::clock::witnesses::ClockDoubt;
 use wire::proto::GapCause;
 
@@ -18,6 +19,8 @@ pub(super) struct StepFindings {
     pub(super) stuck: bool,
     pub(super) out_of_inodes: bool,
     pub(super) holds: usize,
+    /// See [`Retention::oldest_us`].
+    pub(super) oldest: Option<UnixMicros>,
     pub(super) kept_bytes: Option<u64>,
     pub(super) unknown: Option<String>,
     /// A message about files that can't be deleted.
@@ -76,6 +79,7 @@ impl RetentionStatus {
     pub(super) fn record_step(&self, looked: StepFindings) {
         let mut shown = self.shown.lock();
         (shown.holds, shown.kept_bytes) = (looked.holds as u64, looked.kept_bytes);
+        shown.oldest_us = looked.oldest;
         let StepFindings { free_bytes, ballast_bytes, stuck, out_of_inodes, unknown, undeletable, .. } =
             looked;
         shown.suspended = unknown.is_some();

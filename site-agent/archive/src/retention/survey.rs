@@ -116,6 +116,14 @@ impl Survey {
         Ok(((0..2).flat_map(|kind| self.candidates(look, kind, &on_disk)).collect(), on_disk))
     }
 
+    /// The beginning of the oldest footage that was found, by the earlier of its times. Footage under holds isn't looked at.
+    pub(super) fn oldest(&self) -> Option<UnixMicros> {
+        let windows =
+            self.disks.iter().flat_map(|disk| (0..2).flat_map(move |kind| self.windows(*disk, kind)));
+        let begins = |one: &Segment| one.other_time.map_or(one.start, |(start, _)| start.min(one.start));
+        windows.flat_map(|window| &window.segments).map(begins).min()
+    }
+
     /// The oldest of each disk, and whatever is due by the limits of its camera, which may be shorter than the others'.
     fn candidates(
         &self,

@@ -103,7 +103,25 @@ fn one_command_limits_both_copies_and_the_site_that_keeps_more_is_named() {
                 "{settings}"
             );
             Ok(())
-        })
+        })?;
+
+        let answer = hub.holdfast("retention set --default --days 90")?["message"].to_string();
+        ensure!(
+            answer.contains("which wins: shop-1.") && answer.contains("own copies for 3 days"),
+            "{answer}"
+        );
+        let at_hub =
+            |site: &str| anyhow::Ok(hub.holdfast(&format!("site settings {site}"))?["applied"][0].take());
+        for (site, days, source) in
+            [("shop-1", "7", "site"), ("shop-2", "90", "hub_default"), ("later", "90", "hub_default")]
+        {
+            let found = at_hub(site)?;
+            ensure!(
+                found["key"] == "hub_keep_days_max" && found["value"] == days && found["source"] == source,
+                "{found}"
+            );
+        }
+        Ok(())
     });
 }
 

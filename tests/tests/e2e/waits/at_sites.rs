@@ -67,6 +67,18 @@ fn cancelling_one_request_restores_the_retention_at_hub_and_site() {
             hub.holdfast("deletions")
         })?;
         await_delay(shop, "due")?;
+        eventually("the site's own delay is a problem too, with the hub's deadline", PATIENCE, || {
+            let status = hub.get("/status")?;
+            ensure!(
+                status["problems"].to_string().contains("retention_shortens"),
+                "{:#}",
+                status["problems"]
+            );
+            let due = &status["unapplied_settings"][SITES[0]][0]["due_us"];
+            let mut deletions = status["waiting_deletions"].as_array().into_iter().flatten();
+            ensure!(deletions.any(|one| one["due_us"] == *due), "{due}: {:#}", status["waiting_deletions"]);
+            Ok(())
+        })?;
 
         let cancelled = hub.holdfast(&format!("deletions cancel {}", waiting["deletions"][0]["id"]))?;
         ensure!(

@@ -57,8 +57,8 @@ pub struct FleetSite {
 }
 
 impl FleetProfile {
-    /// While a profile without labels has this name, a site that joins without a plan gets its profiles at once.
-    pub const EVERYWHERE: &str = "retention-everywhere";
+    /// The name of the profile without labels whose `hub_keep_days_max` is the hub's default.
+    pub const EVERYWHERE: &str = catalog::keep::EVERYWHERE_PROFILE;
 }
 
 impl FleetSite {

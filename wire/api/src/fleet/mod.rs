@@ -1,9 +1,11 @@
 //! The sites of a hub with their cameras and settings, described as a whole.
 
+mod applied;
 mod description;
 mod import;
 mod plan;
 
+pub use applied::{AppliedSetting, SettingSource};
 pub use description::{
     CAMERAS_MAX, ExportFleet, FleetCamera, FleetDescription, FleetProfile, FleetSettings, FleetSite,
     SITES_MAX,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
+use super::applied::AppliedSetting;
 use super::description::{FleetDescription, FleetSettings};
 use crate::retention::DoomedFootage;
 use crate::status::NextStep;
@@ -155,8 +156,11 @@ pub enum DeliveryState {
 pub struct SiteSettingsView {
     /// What is set for this site alone.
     pub own: FleetSettings,
-    /// Together with its profiles.
+    /// Together with its profiles, and with the hub's default for `hub_keep_days_max`.
     pub combined: FleetSettings,
+    /// The values that are in force, each with its source. Those of the whole site come first.
+    #[serde(default)]
+    pub applied: Vec<AppliedSetting>,
     /// The names of the profiles that match its labels.
     pub profiles: Vec<String>,
     pub delivery: SiteDelivery,

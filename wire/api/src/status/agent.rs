@@ -54,6 +54,9 @@ pub struct AgentStatus {
     /// What has become of the settings from the hub. Null if it has sent none.
     #[serde(default)]
     pub settings: Option<SettingsReport>,
+    /// The shortest of the hub's limits on the age that the site still delays.
+    #[serde(default)]
+    pub waiting_keep_s: Option<u64>,
     /// Absent if it has never been asked to encrypt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption: Option<super::SiteEncryption>,

@@ -111,6 +111,10 @@ pub struct Retention {
     pub holds: u64,
     /// Footage under holds. Null until it is measured.
     pub kept_bytes: Option<u64>,
+    /// This machine's disks have no older footage. Null until all of them are looked at, and while any hold is in force.
+    #[serde(default)]
+    #[schema(value_type = Option<i64>)]
+    pub oldest_us: Option<UnixMicros>,
     pub detail: String,
 }
 

@@ -24,6 +24,9 @@ pub struct WaitingDeletion {
     /// sites in service still delay it, which is the problem `retention_shortens`.
     #[serde(default)]
     pub is_quiet: bool,
+    /// It deletes nothing, and only narrows the hours of recording.
+    #[serde(default)]
+    pub is_of_hours: bool,
     /// The 20 cameras that lose the most.
     pub footage: Vec<DoomedFootage>,
 }

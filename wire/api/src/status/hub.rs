@@ -100,6 +100,9 @@ pub struct HubStatus {
     /// Null if all nodes are configured alike.
     #[serde(default)]
     pub differing_retention: Option<DifferingRetention>,
+    /// Null unless sites keep a copy of another default than the present one.
+    #[serde(default)]
+    pub copied_retention: Option<super::CopiedRetention>,
     /// Changes that will delete something when their wait is over.
     #[serde(default)]
     pub waiting_deletions: Vec<WaitingDeletion>,

@@ -89,6 +89,7 @@ pub enum ProblemKind {
     ClockInDoubt,
     DeletionWaits,
     WaitNotInForce,
+    DefaultNotInForce,
     CaseSingleCopy,
     CaseMissing,
     SoundNotRecorded,
@@ -518,13 +519,18 @@ impl ProblemKind {
             ),
             Self::DeletionWaits => (
                 Critical,
-                "After that it can't be brought back.",
+                "What is lost by that can't be brought back.",
                 "If this isn't wanted, run `holdfast deletions cancel`, which also works on a node without an account. Then read the audit log.",
             ),
             Self::WaitNotInForce => (
                 Warning,
                 "One administrator's token can delete footage without that wait.",
                 "Start and update all hub nodes.",
+            ),
+            Self::DefaultNotInForce => (
+                Warning,
+                "The hub deletes their footage at another age than its default says.",
+                "Run `holdfast retention set --default --days DAYS` with the number that you want.",
             ),
             Self::CaseSingleCopy => (
                 Warning,

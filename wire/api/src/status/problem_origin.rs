@@ -91,6 +91,7 @@ impl ProblemKind {
             | Self::DeletionSuspended
             | Self::DeletionWaits
             | Self::WaitNotInForce
+            | Self::DefaultNotInForce
             | Self::RestoreNotReviewed
             | Self::CaseSingleCopy
             | Self::CaseMissing => Origin::Hub,

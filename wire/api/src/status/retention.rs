@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use wire::UnixMicros;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct DifferingRetention {
@@ -78,6 +80,13 @@ pub struct AppliedRetention {
     /// After which a shorter limit from the hub applies.
     pub delay_s: u64,
     pub limits: Vec<AppliedLimit>,
+    /// The machine has no older footage. Null if it can't tell.
+    #[serde(default)]
+    #[schema(value_type = Option<i64>)]
+    pub oldest_us: Option<UnixMicros>,
+    /// The shortest limit on the age that it still delays.
+    #[serde(default)]
+    pub waiting_keep_s: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -92,12 +101,28 @@ pub struct AppliedLimit {
     pub in_file: bool,
 }
 
+/// The age that a site's new limit must exceed, beyond its wait, to need nobody's attention. It is twice that of the oldest footage, so
+/// that a thief can't choose a limit that begins to delete just after the wait.
+pub fn harmless_age_min(oldest: UnixMicros, now: UnixMicros) -> Duration {
+    now.since(oldest).saturating_mul(2)
+}
+
 impl AppliedRetention {
     pub fn of(&self, site: &str, camera: Option<&str>) -> Option<&AppliedLimit> {
         let find =
             |camera| self.limits.iter().find(|limit| limit.site == site && limit.camera.as_deref() == camera);
         find(camera).or_else(|| find(None))
     }
+}
+
+/// Sites whose footage at the hub doesn't follow its default, because the profile `retention-everywhere` gives each a rule.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct CopiedRetention {
+    /// Null is no limit.
+    pub default_days: Option<f64>,
+    /// Null is no limit.
+    pub copied_days: Option<f64>,
+    pub sites: Vec<String>,
 }
 
 /// A place that keeps a site's footage for longer than was asked.

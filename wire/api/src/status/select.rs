@@ -35,6 +35,7 @@ impl HubStatus {
         (self.issuers, self.differing_retention) = Default::default();
         self.waiting_deletions.retain(|deletion| deletion.site.is_some());
         self.unagreed_shorten_after_s = None;
+        self.copied_retention = None;
         self.review = None;
         self.limits.retain(|limit| limit.site.is_some());
         self.nodes_over_tcp.clear();
@@ -80,6 +81,7 @@ impl HubStatus {
             rollout: _, // restricted and shortened by rules of its own
             issuers: _,
             differing_retention: _,
+            copied_retention: _,
             workers: _,
             unagreed_shorten_after_s: _,
             review: _,

@@ -158,11 +158,21 @@ impl ControlState {
         if changes.len() > RETENTION_CHANGES_MAX {
             return Err(CommandRefusal::TooManyRetentionChanges);
         }
+        if changes.iter().any(|change| change.scope == RetentionScope::DefaultAndCopies) {
+            let mut inheriting = self.clone();
+            if inheriting.drop_copied_default() {
+                match inheriting.change_retention(changes) {
+                    Ok(_) | Err(CommandRefusal::NoChange) => *self = inheriting,
+                    Err(refusal) => return Err(refusal),
+                }
+                return Ok(Vec::new());
+            }
+        }
         let (mut rules, mut configured) =
             (RetentionRules::clone(&self.retention_rules), self.storage.retention.clone());
         for RetentionChange { scope, rule } in changes {
             match scope {
-                RetentionScope::Default => {
+                RetentionScope::Default | RetentionScope::DefaultAndCopies => {
                     rules.default = *rule;
                     configured.retain(|node, _| self.stores_footage(*node));
                 }

@@ -9,8 +9,8 @@ use catalog::{CameraEdit, MirrorCommand, Rejection};
 use wire::UnixMicros;
 
 use crate::control::fleet::{
-    CameraChanges, DEFAULT_PRIORITY, FleetCommand, FleetRefusal, HELD_PASSWORD_MARK, PlannedSite,
-    ReplacedSite, Revision, RevisionPart, SiteChange,
+    CameraChanges, DEFAULT_PRIORITY, FleetCommand, FleetRefusal, HELD_PASSWORD_MARK, Labels, PlannedSite,
+    Profile, ReplacedSite, Revision, RevisionPart, SiteChange, SitePlan,
 };
 use crate::control::refusal::CommandRefusal;
 use crate::control::retention::{RetentionRule, SiteRules};
@@ -52,6 +52,38 @@ impl ControlState {
         }
     }
 
+    /// The sites whose planned limit on the age at the hub is a [copy](crate::control::fleet::FleetRecord::copied_default_age).
+    pub fn sites_with_copied_default(&self) -> Vec<SiteId> {
+        let Some(copied) = self.fleet.copied_default_age() else { return Vec::new() };
+        let no_labels = Labels::new();
+        let has_copy = |site: &SiteId, plan: &SitePlan| {
+            let labels = self.accounts.labels(site).unwrap_or(&no_labels);
+            let limiting = self.fleet.profiles().iter().filter(|profile| profile.settings.hub.age.is_some());
+            !plan.ignore_profiles
+                && plan.own.hub.age.is_none()
+                && plan.resolved.hub.age == Some(copied)
+                && limiting.filter(|profile| profile.matches(labels)).count() == 1
+        };
+        let sites = self.fleet.sites().iter().filter(|(site, planned)| has_copy(site, &planned.plan));
+        sites.map(|(site, _)| site.clone()).collect()
+    }
+
+    /// Lets those sites inherit the hub's default. A rule that was changed since it was copied stays. Returns whether there was a
+    /// profile to copy from.
+    pub(super) fn drop_copied_default(&mut self) -> bool {
+        let Some(copied) = self.fleet.copied_default_age() else { return false };
+        for site in self.sites_with_copied_default() {
+            let rule = self.site_rule(&site);
+            self.set_site_rule(&site, RetentionRule { age: rule.age.filter(|age| *age != copied), ..rule });
+            self.planned_mut(&site).plan.resolved.hub.age = None;
+        }
+        let profiles = Arc::make_mut(&mut Arc::make_mut(&mut self.fleet).profiles);
+        if let Some(at) = Profile::position_of_default(profiles) {
+            profiles[at].settings.hub.age = None;
+        }
+        true
+    }
+
     fn record_settings_report(&mut self, site: &SiteId, report: &SettingsReport) -> Done {
         self.active_site(site)?;
         if self.fleet.report(site) == Some(report) {
@@ -63,7 +95,18 @@ impl ControlState {
     }
 
     fn change_fleet(&mut self, now: UnixMicros, part: &RevisionPart) -> Done {
-        let RevisionPart { number, id, by, message, is_last, key, profiles, sites, history_bytes_max } = part;
+        let RevisionPart {
+            number,
+            id,
+            by,
+            message,
+            is_last,
+            key,
+            profiles,
+            sites,
+            history_bytes_max,
+            default_rule,
+        } = part;
         let fleet = Arc::make_mut(&mut self.fleet);
         let latest = fleet.revision();
         let is_continued =
@@ -79,6 +122,7 @@ impl ControlState {
                 is_complete: false,
                 profiles: None,
                 sites: BTreeMap::new(),
+                default_rule: None,
             }),
         }
         .ok_or(FleetRefusal::Changed(latest))?;
@@ -87,6 +131,10 @@ impl ControlState {
         if let Some(profiles) = profiles {
             let replaced = std::mem::replace(&mut fleet.profiles, Arc::new(profiles.clone()));
             revision.profiles.get_or_insert(replaced);
+        }
+        if let Some(rule) = default_rule {
+            let replaced = std::mem::replace(&mut Arc::make_mut(&mut self.retention_rules).default, *rule);
+            revision.default_rule.get_or_insert(replaced);
         }
         for change in sites {
             let replaced = self.replaced_by(change, history_bytes_max.is_some());

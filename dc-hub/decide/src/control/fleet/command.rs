@@ -46,6 +46,9 @@ pub struct RevisionPart {
     /// If set, the history keeps only what has changed, and no more than this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history_bytes_max: Option<u64>,
+    /// The hub's default retention. `None` leaves it as it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_rule: Option<RetentionRule>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

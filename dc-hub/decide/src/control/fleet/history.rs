@@ -38,6 +38,9 @@ pub struct Revision {
     /// The profiles before it, if it changed them.
     pub profiles: Option<Arc<Vec<Profile>>>,
     pub sites: BTreeMap<SiteId, Arc<ReplacedSite>>,
+    /// The hub's default retention before it, if it changed that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_rule: Option<RetentionRule>,
 }
 
 /// A site before a revision.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use catalog::settings::{SettingsReport, SiteSettings};
 use catalog::{CameraSettings, ChangeId};
@@ -10,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::history::{Fingerprint, Revision};
 use super::settings::{Profile, SitePlan};
+use crate::control::retention::Limit;
 use crate::control::spec::BitsPerSecond;
 use crate::ids::SiteId;
 
@@ -76,6 +78,12 @@ impl FleetRecord {
 
     pub fn profiles(&self) -> &[Profile] {
         &self.profiles
+    }
+
+    /// The limit on the age that the profile `retention-everywhere` still gives to each site as a rule of its own, because it was
+    /// written by 0.5.0. Such a rule wins over the hub's default.
+    pub fn copied_default_age(&self) -> Option<Limit<Duration>> {
+        self.profiles[Profile::position_of_default(&self.profiles)?].settings.hub.age
     }
 
     /// Also those that haven't joined.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use access::LabelName;
+use catalog::keep::EVERYWHERE_PROFILE;
 use catalog::settings::{Decimal, PartnerSettings, SiteSettings};
 use serde::{Deserialize, Serialize};
 
@@ -81,6 +82,19 @@ impl Settings {
 }
 
 impl Profile {
+    /// Finds the profile whose limit on the age at the hub stands for the hub's default. It is `retention-everywhere`, if that
+    /// follows no profile with such a limit, since a default can't win over one.
+    pub fn position_of_default(profiles: &[Self]) -> Option<usize> {
+        let first =
+            profiles.iter().position(|profile| profile.is_everywhere() || profile.settings.hub.age.is_some());
+        first.filter(|at| profiles[*at].is_everywhere())
+    }
+
+    /// Whether it is `retention-everywhere`, and has no labels.
+    pub fn is_everywhere(&self) -> bool {
+        self.name == EVERYWHERE_PROFILE && self.labels.is_empty()
+    }
+
     pub fn matches(&self, labels: &Labels) -> bool {
         self.labels.iter().all(|(name, value)| labels.get(name) == Some(value))
     }

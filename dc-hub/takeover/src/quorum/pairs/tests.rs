@@ -78,6 +78,7 @@ impl Node {
         };
         let part = RevisionPart {
             history_bytes_max: None,
+            default_rule: None,
             number: self.state.fleet().revision() + 1,
             id: 1,
             by: "ada".into(),

@@ -1,6 +1,6 @@
 export const deletions = {
   title: 'Deletions that wait',
-  banner: 'Somebody has asked to delete footage or a case. It can still be cancelled.',
+  banner: 'Somebody has asked for a change that costs footage or a case. It can still be cancelled.',
   show: 'Show what will go',
   what: 'What will go',
   when: 'When',

@@ -34,7 +34,7 @@
   </div>
   {#if done}<p class="small" role="status"><Prose text={done} /></p>{/if}
   <Loaded of={view}>
-    {#snippet children({ own, combined, profiles, delivery })}
+    {#snippet children({ own, combined, applied, profiles, delivery })}
       {const all = $derived(toForm(combined))}
       {const ownForm = $derived(toForm(own))}
       {const keys = $derived(KEYS.filter((key) => describe(all, key)))}
@@ -53,14 +53,20 @@
           <tbody>
             {#each keys as key (key)}
               {const exception = $derived(delivery.exceptions.find((exception) => exception.key === key))}
+              {const setting = $derived(applied?.find((one) => one.key === key && !one.camera))}
               <tr>
                 <td><b>{t.settings.names[key]}</b></td>
                 <td>
                   {describe(all, key)}
-                  {#if exception}<small>{t.settings.exceptions[exception.reason]}</small>{/if}
+                  {#if exception}<small>{t.settings.exceptions[exception.reason]}</small>
+                  {:else if setting?.due_us}
+                    <small>
+                      {t.settings.exceptions.delayed}. {t.settings.due(formatInstant(setting.due_us, fleet.zone(site)))}
+                    </small>
+                  {/if}
                 </td>
                 <td class="soft" data-label={t.settings.source}>
-                  {describe(ownForm, key) ? t.settings.own : t.settings.profile}
+                  {t.settings.setBy(setting, !!describe(ownForm, key))}
                 </td>
               </tr>
             {/each}

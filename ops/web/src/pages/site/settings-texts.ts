@@ -1,3 +1,4 @@
+import type { Schemas } from '../../lib/api';
 import { count } from '../../lib/count';
 
 export const settings = {
@@ -8,8 +9,14 @@ export const settings = {
   setting: 'Setting',
   value: 'Value',
   source: 'Set by',
-  own: 'This site’s settings',
-  profile: 'A profile',
+  /** A node of 0.5.0 doesn't say where a setting is from. */
+  setBy(setting: Schemas['AppliedSetting'] | undefined, isOwn: boolean) {
+    if (setting?.source === 'site_file') return 'Its site.toml';
+    if (isOwn) return 'This site’s settings';
+    if (setting?.source === 'hub_default') return 'The hub’s default';
+    if (setting?.source === 'earlier_plan') return 'An earlier plan';
+    return setting?.profile ? `The profile ${setting.profile}` : 'A profile';
+  },
   profiles: (names: string[]) => `Profiles that match its labels: ${names.join(', ')}.`,
   ofCameras: (n: number) => `${count(n, 'camera has', 'cameras have')} separate settings, which stay as they are.`,
   delivery: {

@@ -66,7 +66,8 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     problems.extend(super::public_certificate::problems(&hub.nodes, now));
     problems.extend(alerting::all(hub));
     for (site, exceptions) in &hub.unapplied_settings {
-        problems.extend(settings::problems(site, exceptions, now));
+        let spared = settings::SparedUntil::at_hub(hub.sites.get(site), now);
+        problems.extend(settings::problems(site, exceptions, spared, now));
     }
     for (name, site) in &hub.sites {
         let is_listed = hub.recording.get(name).is_some_and(|site| !site.cameras.is_empty());
@@ -107,7 +108,8 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
     problems.extend(store_overdue(agent, now));
     problems.extend(agent.encryption.iter().flat_map(super::SiteEncryption::problems));
     if let Some(report) = &agent.settings {
-        problems.extend(settings::problems(&agent.site, &report.exceptions, now));
+        let spared = settings::SparedUntil::at_site(agent, now);
+        problems.extend(settings::problems(&agent.site, &report.exceptions, spared, now));
     }
     for (name, stream) in &agent.streams {
         problems.extend(findings(&format!("{}/{name}", agent.site), &stream.findings));

@@ -98,6 +98,7 @@ fn spent_tokens_make_room_for_new_ones() {
     let (plan, cameras) = (Some(SitePlan::default()), CameraChanges::default());
     log.must(ControlCommand::Fleet(Box::new(FleetCommand::Change(RevisionPart {
         history_bytes_max: None,
+        default_rule: None,
         number: 1,
         id: 1,
         by: "ada".into(),

@@ -29,6 +29,7 @@ fn set_part(log: &mut Log, n: u64, settings: Settings, number: u64, is_last: boo
         profiles: None,
         sites: vec![change],
         history_bytes_max: None,
+        default_rule: None,
     }))));
 }
 
