@@ -7,8 +7,6 @@ use decide::control::ControlState;
 use decide::control::fleet::Profile;
 use decide::control::retention::RetentionRule;
 
-use super::present::{self, Present};
-
 /// Returns stored profiles as a description has them.
 pub(super) fn described(stored: &[Profile], default: RetentionRule) -> Vec<Profile> {
     let mut profiles = stored.to_vec();
@@ -41,8 +39,8 @@ pub(super) fn take(
 fn spares_sites(state: &ControlState, asked: &ApplyFleet) -> bool {
     let is_described_so =
         |site: &FleetSite| site.ignore_profiles && site.settings.hub_keep_days_max.is_none();
-    let is_stored_so = |site: Present| site.plan().ignore_profiles && site.settings().hub.age.is_none();
+    let mut ignoring = state.fleet().sites().iter().filter(|(_, planned)| planned.plan.ignore_profiles);
     !asked.only.is_empty()
         || asked.fleet.sites.iter().any(is_described_so)
-        || present::sites(state).any(is_stored_so)
+        || ignoring.any(|(site, _)| state.site_rule(site).age.is_none())
 }
