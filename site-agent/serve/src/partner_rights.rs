@@ -7,6 +7,7 @@ use wire::SiteId;
 
 use crate::context::app::ApiState;
 use crate::guard::auth::{Authenticator, Credentials};
+use crate::http::error::ApiError;
 
 /// At a site, people have their role for "all sites". Unless they are administrators, that means only this one.
 pub(crate) fn confine(caller: Caller, own: &SiteId) -> Caller {
@@ -29,5 +30,9 @@ impl Authenticator for PartnerRights {
             Some(own) if !served.cameras.partner_sites().is_empty() => confine(caller, own),
             _ => caller,
         })
+    }
+
+    fn doubt(&self) -> Option<ApiError> {
+        self.people.doubt()
     }
 }
