@@ -11,7 +11,7 @@ use archive::retention::plan::{DeletionRules, RetentionPolicy};
 use archive::retention::{self, Holds, OwedLedgers, PRUNING_MARGIN, PruningRules};
 use archive::segment_files::SegmentFile;
 use sender::UplinkStatus;
-use wire::{OriginKind, SiteId, UnixMicros, proto};
+use wire::{OriginKind, SiteId, proto};
 
 use crate::config::SiteConfig;
 use crate::startup;
@@ -66,7 +66,7 @@ pub async fn rebuild_index(archive: &Archive, site: &SiteId) -> anyhow::Result<(
 pub(crate) fn applied_retention(
     config: &SiteConfig,
     partner_copies: BTreeMap<SiteId, RetentionPolicy>,
-    oldest: Option<UnixMicros>,
+    status: &api::status::Retention,
 ) -> proto::AppliedRetention {
     let rules = DeletionRules { partner_copies, ..config.retention() };
     let limit = |site: &SiteId, camera: &str, age: Option<Duration>| proto::AppliedLimit {
@@ -80,7 +80,8 @@ pub(crate) fn applied_retention(
     proto::AppliedRetention {
         floor_s: rules.copies_spared_for.as_secs(),
         delay_s: config.fleet.shorten_after.as_secs(),
-        oldest_us: oldest.map(|oldest| oldest.0),
+        oldest_us: status.oldest_us.map(|oldest| oldest.0),
+        room_s: status.room_s,
         waiting_keep_s: config.fleet.waiting_keep.map_or(0, |age| age.as_secs().max(1)),
         limits: [limit(&config.site.id, "", rules.policy.age_max)]
             .into_iter()

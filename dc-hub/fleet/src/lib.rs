@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | [`fetch_requests`] | user requests for footage that only a site has | connections |
 //! | [`encryption`] | the hub's key for sites that encrypt, and who gets keys back | the format of their files |
+//! | [`outside_hours`] | footage from times that the hub had excluded | why it was recorded |
 //! | [`plan`] | changes of many sites from one description | how a site applies its settings |
 //! | [`policies`] | the sites' replication policies | what is sent |
 //! | [`scrubs`] | scrubs of sites, requested at the hub | connections |
@@ -16,6 +17,7 @@
 pub mod certificates;
 pub mod encryption;
 pub mod fetch_requests;
+pub mod outside_hours;
 pub mod plan;
 pub mod policies;
 pub mod provisioning;

@@ -15,6 +15,7 @@
 //! | [`reconcile`] | what is still to be sent, in which order, how long it takes, and what is lost before |
 //! | [`forecast`] | updates that plan regularly and applies it |
 //! | [`storage`] | how long the disks of a site or a hub node last |
+//! | [`room`] | whether they hold footage for as long as its retention says |
 //! | [`settings`] | the configuration of all this |
 
 pub mod around_events;
@@ -45,6 +46,7 @@ mod repair;
 pub mod replication;
 mod restore;
 mod restorer;
+pub mod room;
 mod session;
 pub mod settings;
 mod shaper;

@@ -43,6 +43,7 @@ mod events_uplink;
 mod export;
 mod fleet_file;
 mod fleet_settings;
+mod footage_checks;
 mod gateway_hostile;
 mod gateway_standby;
 mod gateway_witness;

@@ -6,6 +6,7 @@ pub mod http;
 pub mod kept_longer;
 pub mod preview;
 pub mod rules;
+mod unreached;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

@@ -1,6 +1,6 @@
 //! The status of retention, for status pages and metrics.
 
-use api::status::Retention;
+use api::status::{Retention, UnreachedRetention};
 use parking_lot::Mutex;
 use service::metrics::Encoder;
 use wire::UnixMicros;
@@ -46,6 +46,13 @@ impl RetentionStatus {
             }
         }
         shown
+    }
+
+    /// Takes the latest estimate of [`Retention::room_s`] and [`Retention::unreached`].
+    pub fn set_room(&self, room_s: Option<u64>, unreached: Vec<UnreachedRetention>) {
+        let mut shown = self.shown.lock();
+        shown.room_s = room_s;
+        shown.unreached = unreached;
     }
 
     /// The metrics that sites and hubs share.

@@ -36,7 +36,7 @@ impl ArchiveReader {
     }
 
     /// All of a stream, whatever its times.
-    pub(crate) fn doubted_footage(&self, stream: (&SiteId, &StreamId)) -> Vec<DoubtedFootage> {
+    pub fn doubted_footage(&self, stream: (&SiteId, &StreamId)) -> Vec<DoubtedFootage> {
         let records = self.map_stream_ledgers(stream, |ledger, record| {
             (!record.stretches().is_empty()).then(|| (ledger.clone(), record.clone()))
         });

@@ -30,16 +30,27 @@ impl Schedule {
         Ok((!hours.is_always()).then_some(Self { text, hours, zone }))
     }
 
+    /// Like [`Self::read`], with the zone's IANA name. `None` also if either can't be read.
+    pub fn in_zone(text: &str, zone: &str) -> Option<Self> {
+        Self::read(text, TimeZone::get(zone).ok()?).ok()?
+    }
+
+    pub fn fraction_of_week(&self) -> f64 {
+        self.hours.fraction_of_week()
+    }
+
+    /// The time by which hours are kept. `None` while the machine isn't sure of it.
+    pub fn confirmed_time() -> Option<UnixMicros> {
+        clock::vouched().filter(|_| clock::setting::unchecked_boot().is_none() && clock::doubt().is_none())
+    }
+
     pub fn contains(&self, at: UnixMicros) -> bool {
         Timestamp::from_microsecond(at.0).ok().is_none_or(|at| self.hours.contains(self.zone.to_datetime(at)))
     }
 
     /// A machine that isn't sure of the time records.
     pub fn records_now(&self) -> bool {
-        let is_confirmed = clock::setting::unchecked_boot().is_none() && clock::doubt().is_none();
-        clock::vouched()
-            .filter(|_| is_confirmed)
-            .is_none_or(|now| self.contains(now) && self.contains(now + END_MARGIN))
+        Self::confirmed_time().is_none_or(|now| self.contains(now) && self.contains(now + END_MARGIN))
     }
 
     /// How soon [`Self::records_now`] has to be asked again.
@@ -64,11 +75,12 @@ impl Schedule {
     }
 
     pub(crate) fn why_not_recorded(&self) -> String {
-        format!(
-            "outside its hours of recording: {} ({})",
-            self.text,
-            self.zone.iana_name().unwrap_or("local time")
-        )
+        format!("outside its hours of recording: {}", self.describe())
+    }
+
+    /// The hours and their zone, for people.
+    pub fn describe(&self) -> String {
+        format!("{} ({})", self.text, self.zone.iana_name().unwrap_or("local time"))
     }
 }
 

@@ -21,6 +21,29 @@ pub struct ArchiveStatus {
     pub scrub: Scrub,
     /// Null while nothing is being recorded.
     pub storage: Option<Storage>,
+    /// One for each site, and at most 100.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub outside_hours: Vec<FootageOutsideHours>,
+}
+
+/// A site's footage of the last three days that was recorded at times which its hours had excluded by then.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FootageOutsideHours {
+    pub site: String,
+    /// The first three.
+    pub cameras: Vec<String>,
+    pub camera_count: usize,
+    /// The hours of the first camera, with their time zone.
+    pub hours: String,
+    /// Who has recorded it, in words.
+    pub recorded_by: Vec<String>,
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    /// Empty if the cause isn't known.
+    pub why: String,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -115,7 +138,36 @@ pub struct Retention {
     #[serde(default)]
     #[schema(value_type = Option<i64>)]
     pub oldest_us: Option<UnixMicros>,
+    /// At a site: how much footage its disks hold, if that is less than a limit on the age. The hub may keep the rest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub room_s: Option<u64>,
+    /// At most 100.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub unreached: Vec<UnreachedRetention>,
     pub detail: String,
+}
+
+/// A limit on the age that footage doesn't reach for lack of room, by the rates at which it has been recorded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UnreachedRetention {
+    pub limited_by: RoomLimit,
+    /// Null if it is limited by `disks`.
+    pub site: Option<String>,
+    pub asked_s: u64,
+    pub room_s: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RoomLimit {
+    /// A hub node's `limits.vault_gb_per_site_max`.
+    Quota,
+    /// The disks of a site that is to keep footage for longer than the hub.
+    SiteDisks,
+    /// This machine's.
+    #[serde(other)]
+    Disks,
 }
 
 /// Progress and results of re-reading the archive.

@@ -81,8 +81,16 @@ impl Hours {
 
     /// Returns words such as `48 of 168 hours a week`. Tenths are rounded down, so that only all hours are 168.
     pub fn share_of_week(&self) -> String {
-        let minutes: u16 = self.0.iter().map(|range| range.end - range.start).sum();
-        format!("{} of {} hours a week", f64::from(minutes / 6) / 10.0, WEEK / 60)
+        format!("{} of {} hours a week", f64::from(self.minutes() / 6) / 10.0, WEEK / 60)
+    }
+
+    /// Returns their part of the week, from 0 to 1.
+    pub fn fraction_of_week(&self) -> f64 {
+        f64::from(self.minutes()) / f64::from(WEEK)
+    }
+
+    fn minutes(&self) -> u16 {
+        self.0.iter().map(|range| range.end - range.start).sum()
     }
 
     fn day_by_day(&self) -> Vec<Period> {

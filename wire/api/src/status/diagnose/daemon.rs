@@ -1,5 +1,7 @@
 //! Problems of one daemon: its disks, certificates and workers.
 
+mod footage;
+
 use std::time::Duration;
 
 use wire::UnixMicros;
@@ -17,7 +19,14 @@ const FILLING_DAYS: (f64, f64) = (0.25, 7.0);
 
 pub(super) fn vault(vault: &VaultStatus, now: UnixMicros) -> Vec<Problem> {
     let mut problems = archive("vault", &vault.archive, now);
-    problems.extend(vault.archive.storage.filter(|_| !vault.archive.retention.stuck).and_then(filling));
+    let filling = vault.archive.storage.filter(|_| !vault.archive.retention.stuck).and_then(filling);
+    // Once the room has run out or is about to, the problem that says so takes the place of the forecast.
+    problems.retain(|one| {
+        let is_short =
+            one.site.as_ref().map_or(filling.is_some(), |site| vault.over_quota.contains_key(site));
+        one.kind != Kind::RetentionNotReached || !is_short
+    });
+    problems.extend(filling);
     for (site, why) in &vault.over_quota {
         let what = format!("new footage of site {site} is not stored");
         problems.push(Problem::about(Kind::OverQuota, site, what, why));
@@ -59,7 +68,10 @@ pub(super) fn archive(noun: &str, archive: &ArchiveStatus, now: UnixMicros) -> V
     }
     if archive.retention.stuck {
         problems.push(Problem::new(Kind::DiskFull, "", &archive.retention.detail, ""));
+    } else {
+        problems.extend(archive.retention.unreached.iter().map(|one| footage::unreached(noun, one)));
     }
+    problems.extend(archive.outside_hours.iter().map(|found| footage::outside_hours(found, now)));
     problems.extend(archive.disks.iter().filter_map(disk));
     problems
 }
