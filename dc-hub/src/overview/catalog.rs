@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use api::audit::MissingRecords;
 use api::footage::SiteFigures;
 use api::names::SiteNames;
-use api::status::{Interruption, NodeState, ReportedStream, SiteLink};
+use api::status::{Interruption, NodeState, ReportedStream, SiteLink, human, release_numbers};
 use cluster::cameras::{is_recorder_down, site_names, site_statuses};
 use custody::keepers::streams_with_losses;
 use decide::CameraId;
@@ -121,6 +122,39 @@ impl CameraInfoSource for HubView {
         Some((snapshot.wall(status.since) + LAST_FRAGMENT, cause, why.cause.to_string()))
     }
 
+    fn missing_audit_records(&self, asked: Option<&str>) -> Vec<MissingRecords> {
+        let state = self.quorum.log().state();
+        let nodes = self.nodes(None);
+        let reports = nodes.iter().flat_map(|node| &node.report);
+        let mut late = BTreeSet::from_iter(reports.flat_map(|report| report.late_audit_records.clone()));
+        late.extend(self.downlink.provisioning.sites_with_late_records());
+        // A partner shows the footage of other sites too.
+        let mut copies = BTreeMap::<&SiteId, Vec<String>>::new();
+        for (site, known) in state.sites().iter() {
+            let present = state.partner_of(site).map(|partner| &partner.site);
+            for machine in BTreeSet::from_iter(present.into_iter().chain(known.former_partners.keys())) {
+                copies.entry(machine).or_default().push(site.to_string());
+            }
+        }
+        let links = self.links();
+        let of_sites = state.sites().iter().filter_map(|(site, known)| {
+            let why = match known.removed.is_some() || known.revoked {
+                true => (asked == Some(site.as_str()))
+                    .then(|| "it is out of service, and sends no more".to_owned()),
+                false => why_records_are_missing(links.get(site), late.contains(site.as_str())),
+            }?;
+            let sites =
+                [site.to_string()].into_iter().chain(copies.remove(site).into_iter().flatten()).collect();
+            Some(MissingRecords { machine: format!("site {site}"), sites, why })
+        });
+        let of_nodes = nodes.iter().filter(|node| node.state == NodeState::Down).map(|node| MissingRecords {
+            machine: format!("node {}", node.name),
+            sites: Vec::new(),
+            why: "it doesn't answer, and may still show footage".to_owned(),
+        });
+        of_nodes.chain(of_sites).collect()
+    }
+
     fn revoked_sites(&self) -> BTreeSet<SiteId> {
         let state = self.quorum.log().state();
         state.sites().iter().filter(|(_, site)| site.revoked).map(|(id, _)| id.clone()).collect()
@@ -128,6 +162,23 @@ impl CameraInfoSource for HubView {
 
     fn replicate(&self, site: &SiteId, stream: &StreamId) -> ReplicationMode {
         self.delayed_policies(site).remove(stream).unwrap_or_default()
+    }
+}
+
+/// `None` if the hub gets the site's audit records as they are written.
+fn why_records_are_missing(link: Option<&SiteLink>, is_late: bool) -> Option<String> {
+    let Some(link) = link.filter(|link| link.connected || link.since_us.0 > 0) else {
+        return Some("it isn't connected".to_owned());
+    };
+    if link.version.as_deref().is_some_and(|version| release_numbers(version) < vec![0, 5]) {
+        Some("its agent is older than 0.5.0, and sends none".to_owned())
+    } else if !link.connected {
+        Some(format!(
+            "it hasn't been connected for {}",
+            human::duration(wire::clock::wall().since(link.since_us))
+        ))
+    } else {
+        is_late.then(|| "it has more than the hub has been able to collect".to_owned())
     }
 }
 

@@ -1,7 +1,7 @@
 //! `holdfast audit`.
 
 use anyhow::{Context, ensure};
-use api::audit::{AuditOutcome, AuditRecord, AuditRecords, RecordId};
+use api::audit::{AuditOutcome, AuditRecord, AuditRecords, MissingRecords, RecordId};
 use url::form_urlencoded::Serializer;
 
 use super::common::CommonArgs;
@@ -9,6 +9,9 @@ use super::range::{Range, RangeArgs};
 use super::table::{Table, Tone, cell};
 use super::time::{Clock, FORMS};
 use crate::client::clean;
+
+/// Further machines whose records may be missing are only counted.
+const MISSING_SHOWN: usize = 10;
 
 /// Arguments of `holdfast audit`.
 #[derive(clap::Args, Clone, Debug)]
@@ -91,6 +94,13 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     } else {
         table.render(super::colours())
     };
+    for MissingRecords { machine, why, .. } in found.missing.iter().take(MISSING_SHOWN) {
+        text += &format!("! records of {} may be missing here: {}\n", clean(machine), clean(why));
+    }
+    if found.missing.len() > MISSING_SHOWN {
+        text +=
+            &format!("! so may those of {} more, which --json lists\n", found.missing.len() - MISSING_SHOWN);
+    }
     for RecordId { log, number } in &found.broken {
         text += &format!("! record {number} of {log} was changed, or the one before it was removed\n");
     }

@@ -1,10 +1,15 @@
 //! Changes and access to footage are audited on every hub node, and at a disconnected site.
 
-use anyhow::ensure;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
 use holdfast_tests::cluster;
 use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
 use serde_json::{Value, json};
-use testbed::rig::wait_until;
+use testbed::rig::{Daemon, eventually, wait_until};
+use wire::UnixMicros;
+
+use super::cases;
 
 #[test]
 fn footage_access_and_changes_are_audited() {
@@ -57,8 +62,39 @@ fn footage_access_and_changes_are_audited() {
                 && record["camera"] == "till-1",
             "a playlist names what it lists: {seen:#}"
         );
+        a_case_counts_with_all_that_its_file_shows(&scene.rig.hubs[0], began)?;
+
+        ensure!(hub.get("/audit")?["missing"].is_null());
+        ensure!(scene.rig.sites[0].get("/audit")?["missing"][0]["machine"] == "the hub");
+        scene.rig.stop_agent(0)?;
+        eventually("the answer says whose records it lacks", PATIENCE, || {
+            let found = scene.rig.hubs[0].holdfast("audit --site shop-1 --footage -1h")?;
+            ensure!(found["missing"][0]["machine"] == "site shop-1", "{found:#}");
+            Ok(())
+        })?;
+        ensure!(hub.get("/audit?site=shop-2")?["missing"].is_null());
         scene.rig.stop()
     });
+}
+
+/// A file begins at the keyframe before the time that was asked for.
+fn a_case_counts_with_all_that_its_file_shows(hub: &Daemon, began: UnixMicros) -> anyhow::Result<()> {
+    let make = |from| {
+        let case = hub.holdfast(&cases::create(hub, "till-1", from, &from.0.to_string())?)?;
+        let first =
+            case["files"][0]["times"][0]["at_us"].as_i64().context("the time of its first picture")?;
+        anyhow::Ok((case, UnixMicros(first)))
+    };
+    let (_, keyframe) = make(began + Duration::from_secs(2))?;
+    let (case, first) = make(keyframe + Duration::from_millis(500))?;
+    ensure!(case["from_us"].as_i64() > Some(first.0 + 100_000), "{case:#}");
+    let id = cases::text(&case["id"])?;
+    hub.download(&format!("/exports/{id}/files/all.zip"))?;
+    hub.download(&format!("/exports/{id}/files/{}", cases::text(&case["files"][0]["name"])?))?;
+    let query = format!("camera=till-1&footage_from={}&footage_to={}", first.0, first.0 + 100_000);
+    let found = hub.get(&format!("/audit?action=downloadExport&{query}"))?;
+    ensure!(found["records"].as_array().map(Vec::len) == Some(2), "{found:#}");
+    Ok(())
 }
 
 #[test]
@@ -74,6 +110,11 @@ fn every_hub_node_has_the_audit_logs_of_all() {
             };
             wait_until("a node has the records of all", PATIENCE, has_all)?;
         }
+        cluster.hubs[2].kill()?;
+        wait_until("a node says whose latest records it may lack", PATIENCE, || {
+            let missing = cluster.hubs[0].get("/audit")?["missing"].to_string();
+            Ok(missing.contains(&format!("node {}", cluster.hubs[2].name)))
+        })?;
         Ok(())
     });
 }

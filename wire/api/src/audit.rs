@@ -16,6 +16,20 @@ pub struct AuditRecords {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     pub by_footage: bool,
+    /// The machines whose records this daemon may lack, so that others may have done what was searched for. Only on the first page.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub missing: Vec<MissingRecords>,
+}
+
+/// A machine whose audit records haven't all arrived.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MissingRecords {
+    /// Such as `site shop-1`, `node hub-2` or `the hub`.
+    pub machine: String,
+    /// The sites whose footage can be seen there. Empty for a hub node, which shows all.
+    pub sites: Vec<String>,
+    pub why: String,
 }
 
 /// A record's place.

@@ -49,10 +49,17 @@ impl ProvisioningService {
             audit,
             log: log.clone(),
             quotas: Default::default(),
+            late: Default::default(),
         });
         let mirrors = self.mirrors.get_or_init(|| CatalogMirrors::follow(log, workers)).clone();
         self.settings.get_or_init(|| SettingsDelivery::follow(mirrors.clone(), workers));
         Arc::new(api::HubProvisioner { links: self.links.clone(), mirrors })
+    }
+
+    /// The connected sites whose audit records this node can't collect, or not as fast as they are written.
+    pub fn sites_with_late_records(&self) -> Vec<String> {
+        let late = self.records.get().map(|records| records.late.lock().clone()).unwrap_or_default();
+        late.into_iter().filter(|site| self.links.is_connected(site)).map(String::from).collect()
     }
 
     /// Requests may use the connection until the result is dropped.

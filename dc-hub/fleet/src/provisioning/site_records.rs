@@ -2,7 +2,7 @@
 //!
 //! A stolen recorder can invent records. They carry its name, are about no other site, and come too slowly to push others out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
@@ -31,6 +31,8 @@ pub(super) struct SiteRecords {
     pub(super) audit: AuditLog,
     pub(super) log: ControlLog,
     pub(super) quotas: Mutex<BTreeMap<SiteId, TokenBucket>>,
+    /// The sites whose records couldn't be collected at the last attempt, or wait for their quota.
+    pub(super) late: Mutex<BTreeSet<SiteId>>,
 }
 
 impl SiteRecords {
@@ -39,6 +41,7 @@ impl SiteRecords {
         while let Err(error) = self.follow(site, connection).await
             && connection.close_reason().is_none()
         {
+            self.late.lock().insert(site.clone());
             tracing::warn!(%site, error = excerpt(&error.to_string()), "can't get the site's audit records; trying again");
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
@@ -47,6 +50,8 @@ impl SiteRecords {
     async fn follow(&self, site: &SiteId, connection: &Connection) -> anyhow::Result<()> {
         let mut stored = None;
         loop {
+            // A site answers only when it has records, so a question that stays open means that all have arrived.
+            self.late.lock().remove(site);
             let sent = match call(connection, &Request::Audit { stored }).await? {
                 Response::Audit(sent) if sent.records.len() <= RECORDS_MAX => sent,
                 other if other.is_not_understood() => return Ok(()),
@@ -59,6 +64,7 @@ impl SiteRecords {
             let amount = (serde_json::to_vec(&records)?.len() as f64 / USUAL_RECORD_BYTES)
                 .max(records.len().max(1) as f64);
             while let Err(wait) = self.take_quota(site, amount) {
+                self.late.lock().insert(site.clone());
                 tokio::time::sleep(wait).await;
             }
             let written = join_all(records.into_iter().map(|record| self.audit.try_append(record))).await;

@@ -115,6 +115,11 @@ pub trait CameraInfoSource: Send + Sync {
         None
     }
 
+    /// The machines whose audit records this daemon may lack. Sites that are out of service count only if `asked` names them.
+    fn missing_audit_records(&self, _asked: Option<&str>) -> Vec<api::audit::MissingRecords> {
+        Vec::new()
+    }
+
     /// At the hub: sites that are out of service, so that nothing of them counts as missing.
     fn revoked_sites(&self) -> BTreeSet<SiteId> {
         BTreeSet::new()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use access::{Caller, Right};
-use api::audit::{AuditOutcome, AuditRecord, AuditRecords, RecordId};
+use api::audit::{AuditOutcome, AuditRecord, AuditRecords, MissingRecords, RecordId};
 use audit::{Cursor, Filter, MatchedRecord, Outcome};
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
@@ -101,7 +101,13 @@ pub(crate) async fn list_audit_records(
             );
         }
         let page = log.search(&filter, before.as_ref(), limit).map_err(ApiError::internal)?;
+        let mut missing = match before {
+            None => shared.served.cameras.missing_audit_records(filter.site.as_deref()),
+            Some(_) => Vec::new(),
+        };
+        missing.retain_mut(|one| narrow_to_search(one, &filter));
         Ok(Json(AuditRecords {
+            missing,
             records: page.records.into_iter().map(shown).collect(),
             by_footage: filter.camera.is_some() || filter.footage.is_some(),
             next: page.next.map(|next| next.encode()),
@@ -109,6 +115,16 @@ pub(crate) async fn list_audit_records(
         }))
     })
     .await
+}
+
+/// Leaves out the sites that weren't asked for or that the caller may not audit. Returns whether the machine matters still.
+fn narrow_to_search(missing: &mut MissingRecords, filter: &Filter) -> bool {
+    let shows_all = missing.sites.is_empty();
+    missing.sites.retain(|site| {
+        filter.site.as_ref().is_none_or(|asked| asked == site)
+            && filter.within.as_ref().is_none_or(|allowed| allowed.contains(site))
+    });
+    shows_all || !missing.sites.is_empty()
 }
 
 fn shown(MatchedRecord { log, number, record }: MatchedRecord) -> AuditRecord {

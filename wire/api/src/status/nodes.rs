@@ -109,6 +109,9 @@ pub struct NodeReport {
     pub cases_at_risk: Vec<CaseAtRisk>,
     /// Its own limits that are counted, and any other that it has reached.
     pub limits: Vec<super::LimitUse>,
+    /// The connected sites whose audit records it can't collect, or not as fast as they are written.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub late_audit_records: Vec<String>,
 }
 
 /// A case whose files are neither in the object store nor on two nodes.

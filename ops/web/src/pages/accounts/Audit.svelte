@@ -107,10 +107,11 @@
     </p>
   {/if}
   <Loaded of={page}>
-    {#snippet children({ records, next, broken })}
+    {#snippet children({ records, next, broken, missing })}
       {#if broken.length}<Refusal
           error={{ message: t.audit.broken(broken.map(({ log, number }) => `${log} #${number}`)) }}
         />{/if}
+      {#if missing?.length}<Refusal error={{ message: t.audit.missing(missing) }} />{/if}
       <table class="list">
         <thead>
           <tr>
