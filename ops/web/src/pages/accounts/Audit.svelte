@@ -111,7 +111,7 @@
       {#if broken.length}<Refusal
           error={{ message: t.audit.broken(broken.map(({ log, number }) => `${log} #${number}`)) }}
         />{/if}
-      {#if missing?.length}<Refusal error={{ message: t.audit.missing(missing) }} />{/if}
+      {#if missing?.length}<p><b>{t.audit.missing(missing)}</b></p>{/if}
       <table class="list">
         <thead>
           <tr>
