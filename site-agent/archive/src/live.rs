@@ -4,7 +4,8 @@
 //! the latest keyframe. A stream can have two recorders at the same time (its own and a standby), each with
 //! its own open segment. Queues are limited: a slow subscriber loses parts and receives an error
 //! ([`RecvError::Lagged`]), but recording never waits. Fragments before the latest keyframe leave the memory
-//! if they can be read from the segment's file.
+//! if they can be read from the segment's file. A viewer never starts with fragments from before a silence of
+//! their recorder, since they are no longer live, and not every viewer may see the past.
 //!
 //! At a hub, the memory for open segments is limited ([`LiveSegments::bounded`]). If it is exceeded, the site that
 //! uses the most loses its longest open segment, and new viewers of that stream have to wait for the next
@@ -30,6 +31,10 @@ const TAP_PARTS: usize = 4096;
 /// If another recorder of the same stream is active, a recorder without parts for this time counts as
 /// stopped.
 const GONE_AFTER: Duration = Duration::from_secs(30);
+/// A recorder is silent if its next part is overdue by this time.
+const SILENT_AFTER: Duration = Duration::from_secs(4);
+/// Limits what a site can claim about the length of its fragments.
+const FRAGMENT_MAX: Duration = Duration::from_secs(10);
 /// Larger open segments aren't kept: a new subscriber waits for the next one.
 const OPEN_BYTES_MAX: usize = 64 << 20;
 /// The number of recorders per stream. There are two while a standby is active, and more after restarts.
@@ -183,13 +188,7 @@ impl LiveSegments {
     ) -> (Vec<Arc<LivePart>>, broadcast::Receiver<Arc<LivePart>>) {
         let mut feeds = self.open.lock();
         let feed = feeds.of.entry((site.clone(), stream.clone())).or_insert_with(Feed::new);
-        let newest = feed
-            .open
-            .last()
-            .into_iter()
-            .flat_map(|open| &open.parts)
-            .filter_map(KeptPart::in_memory)
-            .collect();
+        let newest = feed.open.last().map(|open| open.for_viewers(wire::clock::now())).unwrap_or_default();
         (newest, feed.followers.subscribe())
     }
 
@@ -204,9 +203,12 @@ impl LiveSegments {
         (feeds.of.values().flat_map(Feed::parts).collect(), self.tap.subscribe())
     }
 
-    /// Of each of a stream's open segments at least what a viewer needs: the header, and all from the latest keyframe on.
+    /// Of each of a stream's open segments at least what a viewer needs: the header, and all from the latest keyframe on, as far
+    /// as it came after the recorder's last silence.
     pub fn open(&self, site: &SiteId, stream: &StreamId) -> Vec<Arc<LivePart>> {
-        self.kept(site, stream).iter().filter_map(KeptPart::in_memory).collect()
+        let feeds = self.open.lock();
+        let open = feeds.of.get(&(site.clone(), stream.clone())).into_iter().flat_map(|feed| &feed.open);
+        open.flat_map(|open| open.for_viewers(wire::clock::now())).collect()
     }
 
     /// All parts of a stream's open segments.
@@ -249,6 +251,20 @@ impl Feeds {
 impl Open {
     fn kept(&self) -> usize {
         if self.dropped { 0 } else { self.bytes }
+    }
+
+    /// The header, and the fragments in memory that lead up to `now` without a silence.
+    fn for_viewers(&self, now: Instant) -> Vec<Arc<LivePart>> {
+        let parts = || self.parts.iter().map(KeptPart::description);
+        let lengths = parts().filter(|part| part.part > 0).map(|part| part.end.since(part.start));
+        // At a site, a part is dated by its first frame, and the next one is there only after its last.
+        let patience = lengths.max().unwrap_or_default().min(FRAGMENT_MAX) * 2 + SILENT_AFTER;
+        let mut next = now;
+        let is_live = |part: &&LivePart| std::mem::replace(&mut next, part.since) <= part.since + patience;
+        let first_live = self.parts.len() - parts().rev().take_while(is_live).count();
+        let wanted =
+            self.parts.iter().enumerate().filter(|(at, kept)| *at >= first_live || kept.part.part == 0);
+        wanted.filter_map(|(_, kept)| kept.in_memory()).collect()
     }
 
     fn drop_parts(&mut self) {
@@ -358,6 +374,24 @@ mod tests {
         let loaded: Vec<_> =
             live.tap().0.into_iter().map(|kept| kept.load().unwrap().data.to_vec()).collect();
         assert_eq!(loaded, (0..5).map(|number| vec![number as u8; 10 + number]).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_viewer_starts_with_nothing_from_before_a_silence() {
+        let first = part("shop-1", "till-1/main", 0, 10);
+        let start = first.since;
+        let mut feed = Feed::new();
+        let mut given_after = |number: u32, heard_s: u64, now_s: u64| {
+            let since = start + Duration::from_secs(heard_s);
+            let part = LivePart { part: number, end: UnixMicros(1_000_000), since, ..first.clone() };
+            feed.take(KeptPart { part: Arc::new(part), written: None });
+            let given = feed.open[0].for_viewers(start + Duration::from_secs(now_s));
+            Vec::from_iter(given.iter().map(|part| part.part))
+        };
+        assert_eq!(given_after(0, 0, 0), [0]);
+        assert_eq!(given_after(1, 1, 4), [0, 1], "a hiccup is no silence");
+        assert_eq!(given_after(2, 4, 74), [0]);
+        assert_eq!(given_after(3, 75, 76), [0, 3]);
     }
 
     #[test]

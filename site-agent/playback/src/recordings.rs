@@ -18,6 +18,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(5);
 /// A clock's error isn't measured exactly, so its last fragment may seem to end this much after the next recording has begun.
 const OVERLAP_MAX: Duration = Duration::from_millis(100);
 
+type Period = (UnixMicros, UnixMicros);
 /// The hash of a file's header, and its fragments.
 type Contents = ([u8; 32], Vec<Fragment>);
 
@@ -153,23 +154,65 @@ fn unfinished(
     Some((blake3::hash(&tails.read(ledger, number, 0)?).into(), fragments.collect::<Option<_>>()?))
 }
 
-/// Footage begins at the keyframe before a range, and ends with a whole fragment. This is the part of the range for which
-/// those are in sight.
-pub(crate) fn range_in_sight(
-    footage: &StreamFootage<'_>,
-    range: (UnixMicros, UnixMicros),
-) -> archive::Result<(UnixMicros, UnixMicros)> {
+/// How a range is divided by what may be seen of it.
+pub(crate) struct RangeInSight {
+    /// The part whose fragments and their keyframe are in sight. If there is none, it is the whole range.
+    pub(crate) range: Period,
+    /// The recorded times at its ends that are stored together with footage out of sight.
+    pub(crate) withheld: Vec<Period>,
+}
+
+/// Footage begins at the keyframe before a range, and ends with a whole fragment, so a range that is in sight can need footage
+/// that isn't.
+pub(crate) fn range_in_sight(footage: &StreamFootage<'_>, range: Period) -> archive::Result<RangeInSight> {
     if footage.sight.is_unlimited() {
-        return Ok(range);
+        return Ok(RangeInSight { range, withheld: Vec::new() });
     }
-    let extent = |footage: &StreamFootage<'_>| -> archive::Result<_> {
-        let fragments = recordings(footage, range)?.into_iter().flat_map(|recording| recording.fragments);
-        Ok(fragments.map(|one| (one.start, one.end)).reduce(|all, one| (all.0.min(one.0), all.1.max(one.1))))
+    let fragments = |sight: Sight| -> archive::Result<Vec<Period>> {
+        let all = recordings(&StreamFootage { sight, ..footage.clone() }, range)?;
+        let times = all.into_iter().flat_map(|recording| recording.fragments).map(|one| (one.start, one.end));
+        Ok(times.filter(|(start, end)| *start < range.1 && range.0 < *end).collect())
     };
-    let whole = extent(&StreamFootage { sight: Sight::unlimited(), ..footage.clone() })?;
-    let Some((seen, whole)) = extent(footage)?.zip(whole) else { return Ok(range) };
-    // A gap at either end stays a part of the range.
-    let from = if seen.0 > whole.0 { range.0.max(seen.0) } else { range.0 };
-    let to = if seen.1 < whole.1 { range.1.min(seen.1) } else { range.1 };
-    Ok(if from < to { (from, to) } else { range })
+    Ok(divide(range, &fragments(Sight::unlimited())?, &fragments(footage.sight.around(range))?))
+}
+
+/// `all` are the fragments that overlap the range, and `seen` those of them that can be played.
+fn divide(range: Period, all: &[Period], seen: &[Period]) -> RangeInSight {
+    let extent = |fragments: &mut dyn Iterator<Item = &Period>| {
+        fragments.copied().reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
+    };
+    let within = |(start, end): Period| (start.max(range.0), end.min(range.1));
+    let Some(seen) = extent(&mut seen.iter()) else {
+        return RangeInSight { range, withheld: Vec::from_iter(extent(&mut all.iter()).map(within)) };
+    };
+    // A gap beside them stays a part of the range.
+    let from =
+        extent(&mut all.iter().filter(|one| one.0 < seen.0)).map_or(range.0, |before| before.1.min(seen.0));
+    let to =
+        extent(&mut all.iter().filter(|one| one.1 > seen.1)).map_or(range.1, |after| after.0.max(seen.1));
+    let (from, to) = within((from, to));
+    let ends = [(range.0, from), (to, range.1)];
+    RangeInSight {
+        range: (from, to),
+        withheld: ends.into_iter().filter(|(start, end)| start < end).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_recorded_times_at_the_ends_are_withheld() {
+        let period = |from: i64, to: i64| (UnixMicros(from), UnixMicros(to));
+        let divided = |all: &[Period], seen: &[Period]| {
+            let RangeInSight { range, withheld } = divide(period(15, 75), all, seen);
+            (range, withheld)
+        };
+        let all = [period(10, 20), period(40, 50), period(70, 80)];
+        assert_eq!(divided(&all, &all[1..2]), (period(20, 70), vec![period(15, 20), period(70, 75)]));
+        assert_eq!(divided(&all, &all), (period(15, 75), vec![]));
+        assert_eq!(divided(&all[..1], &[]), (period(15, 75), vec![period(15, 20)]));
+        assert_eq!(divided(&[], &[]), (period(15, 75), vec![]));
+    }
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use wire::UnixMicros;
 
 use crate::footage::Coverage;
 
@@ -27,6 +28,22 @@ pub struct ErrorBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(ignore)]
     pub coverage: Option<Coverage>,
+    /// If the caller may see these cameras, but not at this time: what an approval would have to cover.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub out_of_sight: Option<OutOfSight>,
+}
+
+/// Footage that was refused because of its time.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct OutOfSight {
+    pub site: String,
+    pub cameras: Vec<String>,
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    /// It was to be exported.
+    pub export: bool,
 }
 
 impl ErrorBody {
@@ -39,6 +56,7 @@ impl ErrorBody {
             detail,
             known: None,
             coverage: None,
+            out_of_sight: None,
         }
     }
 

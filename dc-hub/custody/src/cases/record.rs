@@ -23,16 +23,17 @@ pub(super) fn of_case(case: &OwnCase, me: NodeId) -> anyhow::Result<CaseRecord> 
     let copies = job
         .viewing_copies()
         .map(|copy| Ok(CaseFile { name: copy.name.clone(), bytes: copy.bytes, sha256: copy.sha256.clone() }));
-    let stills = job.still_files().map(|still| {
-        Ok(CaseFile { name: still.name.clone(), bytes: still.bytes, sha256: still.sha256.clone() })
-    });
+    let others = job
+        .still_files()
+        .chain(job.cut_copy_files())
+        .map(|file| Ok(CaseFile { name: file.name.clone(), bytes: file.bytes, sha256: file.sha256.clone() }));
     let links = job.links.iter().filter_map(|link| {
         let secret = secrets.iter().find(|secret| secret.link == link.number)?;
         Some(LinkRecord { has_ended: secret.has_ended, ..of_link(link, secret.hash, me) })
     });
     Ok(CaseRecord {
         description: description(job)?.into(),
-        files: videos.chain(report).chain(copies).chain(stills).collect::<anyhow::Result<_>>()?,
+        files: videos.chain(report).chain(copies).chain(others).collect::<anyhow::Result<_>>()?,
         links: links.collect(),
         kept_from: *kept_from,
         is_new: job.state != JobState::Done,

@@ -41,8 +41,8 @@ impl Deletions {
         if !is_maker(&state.accounts().principal(by), &job) || !job.streams.iter().all(is_kept) {
             return false;
         }
-        // Only the requested streams are checked below.
-        if job.files.iter().any(|file| file.stand_in.is_some()) {
+        // Only the originals of the requested streams are checked below.
+        if job.files.iter().any(|file| file.stand_in.is_some()) || !job.cut_copies.is_empty() {
             return false;
         }
         let view = self.view.clone();

@@ -1,6 +1,6 @@
 //! Cases as text.
 
-use api::footage::{CaseLink, ExportList, ExportedFile, FileVerdict, Job, JobState, REPORT_FILE};
+use api::footage::{CaseLink, CutCopy, ExportList, ExportedFile, FileVerdict, Job, JobState, REPORT_FILE};
 
 use crate::client::clean;
 use crate::commands::table::{Cell, Table, Tone, cell, number};
@@ -72,9 +72,10 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
     for part in job.parts() {
         let mut own = job.files.iter().filter(|file| part.has(file)).peekable();
         if own.peek().is_none() && job.state == JobState::Done {
-            text += &format!("\n{} has no file: {}\n", clean(&job.part_title(&part)), job.why_no_file());
+            text += &format!("\n{} has no file: {}\n", clean(&job.part_title(&part)), job.why_no_file(&part));
         }
         text.extend(own.map(|one| file(job, one, clock)));
+        text.extend(job.cut_copy_of(&part).map(|copy| cut_copy(copy, clock)));
     }
     for still in job.still_files() {
         text += &format!("\n{}\n  SHA-256  {}\n", clean(&still.name), clean(&still.sha256));
@@ -86,6 +87,19 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
         text += &format!("\n{}", links(&job.links, clock).render(colours()));
     }
     text
+}
+
+fn cut_copy(copy: &CutCopy, clock: &Clock) -> String {
+    let period = clock.show_range(copy.from_us, copy.to_us);
+    let Some(file) = &copy.file else {
+        let why = clean(copy.no_file.as_deref().unwrap_or_default());
+        return format!("\nno cut copy of {}, {period}, could be made: {why}\n", clean(&copy.camera));
+    };
+    let mut facts = Table::new("  ");
+    facts.row([cell("cut copy"), cell(period)]);
+    facts.row([cell("SHA-256"), cell(&file.sha256)]);
+    facts.row([cell("note"), cell(CutCopy::NOTE)]);
+    format!("\n{}, {}\n{}", clean(&file.name), human::bytes(file.bytes), facts.render(colours()))
 }
 
 fn file(job: &Job, file: &ExportedFile, clock: &Clock) -> String {

@@ -4,7 +4,8 @@
 //! fragment at a time, so that memory use is small. Damaged fragments are skipped and listed in the proof.
 //!
 //! The range is extended to whole fragments, and back to a keyframe where a recording starts. The file ends before a change of
-//! the video codec or of the audio parameters, since one file supports only one set.
+//! the video codec or of the audio parameters, since one file supports only one set. What can't be played without
+//! footage out of sight is listed as a gap.
 
 mod choice;
 mod plan;
@@ -23,7 +24,7 @@ use wire::UnixMicros;
 
 use crate::footage::StreamFootage;
 pub use choice::RecorderChoice;
-pub use plan::{ExportCutoff, ExportGap, ExportPlan};
+pub use plan::{ExportCutoff, ExportGap, ExportPlan, WITHHELD};
 pub use selection::Selection;
 pub(crate) use unseen::next_frame;
 pub use write::{Export, ExportAuthor, ExportSummary};

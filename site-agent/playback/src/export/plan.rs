@@ -27,6 +27,9 @@ use crate::footage::StreamFootage;
 /// BLAKE3 hash of an MP4 header.
 pub(super) type HeaderHash = [u8; 32];
 
+/// The state of a recorded time that an export lacks because it is stored together with footage out of its maker's sight.
+pub const WITHHELD: &str = "withheld";
+
 /// The plan of an export.
 #[derive(Clone, Debug)]
 pub struct ExportPlan {
@@ -68,7 +71,7 @@ pub struct ExportGap {
     pub start: UnixMicros,
     /// Exclusive.
     pub end: UnixMicros,
-    /// The state in the timeline, or `damaged`, `stopped` or `not_chosen`.
+    /// The state in the timeline, or `damaged`, `stopped`, `not_chosen` or [`WITHHELD`].
     pub state: &'static str,
     /// Why there is no footage.
     pub cause: Option<GapCause>,
@@ -159,7 +162,7 @@ impl ExportPlan {
             recorders: Vec::new(),
             chosen: None,
             unseen_from: unseen(footage, timeline).first().map(|span| span.start),
-            sight: footage.sight.clone(),
+            sight: footage.sight.around(asked),
             others: footage.others.clone(),
             pieces: Vec::new(),
             headers: BTreeMap::new(),
@@ -238,6 +241,15 @@ impl ExportPlan {
         }
         plan.clock.sort_by_key(|part| part.from_us);
         Ok(plan)
+    }
+
+    /// Names a time just before or after the range as requested, but left out.
+    pub(super) fn withhold(&mut self, (start, end): (UnixMicros, UnixMicros)) {
+        if end == self.asked.0 || start == self.asked.1 {
+            self.asked = (self.asked.0.min(start), self.asked.1.max(end));
+            let detail = "it is stored together with footage that the exporter may not see".to_owned();
+            self.not_exported.push(ExportGap { start, end, state: WITHHELD, cause: None, detail });
+        }
     }
 
     pub fn file_name(&self) -> String {

@@ -13,7 +13,7 @@ use super::plan::ExportPlan;
 use super::true_time::stored_range;
 use super::unseen::unseen;
 use crate::footage::StreamFootage;
-use crate::recordings::range_in_sight;
+use crate::recordings::{RangeInSight, range_in_sight};
 
 pub struct Selection {
     /// With a choice, what only other recorders have is a gap.
@@ -22,6 +22,8 @@ pub struct Selection {
     pub recorders: Vec<DeclaredRecorder>,
     /// The spans of which a hub node that can't be asked may have frames.
     pub unseen: Vec<Span>,
+    /// The recorded times at the ends of the range that can't be played without footage out of sight.
+    pub withheld: Vec<(UnixMicros, UnixMicros)>,
     range: (UnixMicros, UnixMicros),
     choice: Option<RecorderChoice>,
 }
@@ -32,7 +34,8 @@ impl Selection {
         range: (UnixMicros, UnixMicros),
         choice: Option<&RecorderChoice>,
     ) -> Result<Self, ExportError> {
-        let (range, mut timeline) = stored_range(footage, range_in_sight(footage, range)?)?;
+        let RangeInSight { range, withheld } = range_in_sight(footage, range)?;
+        let (range, mut timeline) = stored_range(footage, range)?;
         let mut recorders = recorders(footage, &timeline);
         if let Some(choice) = choice {
             let marked = choice.mark(&mut recorders);
@@ -43,7 +46,14 @@ impl Selection {
                 marked.map_err(ExportError::NoSuchRecorder)?;
             }
         }
-        Ok(Self { unseen: unseen(footage, &timeline), timeline, recorders, range, choice: choice.cloned() })
+        Ok(Self {
+            unseen: unseen(footage, &timeline),
+            timeline,
+            recorders,
+            withheld,
+            range,
+            choice: choice.cloned(),
+        })
     }
 
     /// Where frames may be that can't be read: for example "on hub-1, which is down".
@@ -54,6 +64,7 @@ impl Selection {
     /// `with_tails` includes the latest footage, which can't be proven yet.
     pub fn plan(&self, footage: &StreamFootage<'_>, with_tails: bool) -> Result<ExportPlan, ExportError> {
         let mut plan = ExportPlan::of_footage(footage, self.range, &self.timeline, with_tails)?;
+        self.withheld.iter().for_each(|period| plan.withhold(*period));
         plan.recorders.clone_from(&self.recorders);
         plan.chosen = self.choice.as_ref().map(RecorderChoice::to_string);
         Ok(plan)

@@ -38,7 +38,7 @@ pub struct Viewer {
 }
 
 impl Viewer {
-    /// Waits until a segment is open. Also returns the data with which to start. Without `recorder`, a partner's is
+    /// Waits until a segment is being recorded. Also returns the data with which to start. Without `recorder`, a partner's is
     /// only taken while nobody else sends.
     pub async fn join(
         footage: LiveFootage,
@@ -70,10 +70,19 @@ impl Viewer {
             let newest = open.iter().rposition(|part| part.part == 0).unwrap_or(0);
             open.drain(..newest);
         }
+        // Of a recorder that is silent, only the header is left. It is of use if that recorder goes on.
+        let is_silent =
+            matches!(&open[..], [only] if only.part == 0 && wire::clock::now() > only.since + SILENT_AFTER);
+        let old_header = open.pop_if(|_| is_silent);
+        let header_of = |part: &LivePart| {
+            old_header.clone().filter(|header| {
+                part.part > 0 && (&header.ledger, header.segment) == (&part.ledger, part.segment)
+            })
+        };
         while open.first().is_none_or(|first| first.part != 0) {
             open = match parts.recv().await {
                 Ok(part) if !is_wanted(&part) => continue,
-                Ok(part) => vec![part],
+                Ok(part) => header_of(&part).into_iter().chain([part]).collect(),
                 Err(RecvError::Lagged(_)) => Vec::new(),
                 Err(RecvError::Closed) => return None,
             };

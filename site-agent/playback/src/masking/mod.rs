@@ -31,12 +31,12 @@ pub struct Painter<'a> {
 }
 
 impl Painter<'_> {
-    /// One frame for each of the piece's, in the order in which they are shown.
+    /// One frame for each that the piece keeps, in the order in which they are shown.
     pub async fn paint(&self, piece: &Piece) -> io::Result<Pictures> {
         let size = format!("{}x{}", self.canvas.width, self.canvas.height_with_band());
         let raw = ["-f", "rawvideo", "-pix_fmt", "yuv420p", "-video_size", &size, "-framerate", "25"];
         let encoder = transcoder::spawn(&raw, 0, PIECE_CPU_SECONDS_MAX)?;
-        let span = (0, piece.times.len() as i64 * i64::from(STEP_90K));
+        let span = (0, piece.kept_order().len() as i64 * i64::from(STEP_90K));
         transcoder::encode(encoder, span, |input| self.feed(piece, input)).await
     }
 
@@ -79,11 +79,7 @@ impl Painter<'_> {
             Ok(())
         };
         let times = Vec::from_iter(order.iter().map(|index| piece.times[*index]));
-        tokio::try_join!(
-            write,
-            listen,
-            self.paint_frames((&times, piece.jitter()), places, output, encoder)
-        )?;
+        tokio::try_join!(write, listen, self.paint_frames(piece, &times, places, output, encoder))?;
         match decoder.wait().await? {
             status if status.success() => Ok(()),
             status => Err(io::Error::other(format!("ffmpeg can't decode this video ({status})"))),
@@ -93,12 +89,18 @@ impl Painter<'_> {
     /// Fails unless the decoder has named exactly the frames that it delivers, since each would get another's masks.
     async fn paint_frames(
         &self,
-        (times, jitter): (&[UnixMicros], Duration),
+        piece: &Piece,
+        times: &[UnixMicros],
         mut places: mpsc::UnboundedReceiver<i64>,
         mut decoded: ChildStdout,
         mut encoder: ChildStdin,
     ) -> io::Result<()> {
         let (mut picture, mut next) = (vec![0; self.canvas.width * self.canvas.height * 3 / 2], 0);
+        let jitter = piece.jitter();
+        let frame = |picture: Option<&[u8]>, at: UnixMicros| match piece.keeps(at) {
+            true => self.frame(picture, at, jitter),
+            false => Vec::new(),
+        };
         while let Some(place) = places.recv().await {
             decoded.read_exact(&mut picture).await?;
             let Some(place) = usize::try_from(place).ok().filter(|place| (next..times.len()).contains(place))
@@ -106,13 +108,13 @@ impl Painter<'_> {
                 continue;
             };
             for lost in &times[next..place] {
-                encoder.write_all(&self.frame(None, *lost, jitter)).await?;
+                encoder.write_all(&frame(None, *lost)).await?;
             }
-            encoder.write_all(&self.frame(Some(&picture), times[place], jitter)).await?;
+            encoder.write_all(&frame(Some(&picture), times[place])).await?;
             next = place + 1;
         }
         for lost in &times[next..] {
-            encoder.write_all(&self.frame(None, *lost, jitter)).await?;
+            encoder.write_all(&frame(None, *lost)).await?;
         }
         match decoded.read(&mut picture).await? {
             0 => Ok(()),

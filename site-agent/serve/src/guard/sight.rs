@@ -1,6 +1,7 @@
 //! Asks what a caller may see of a camera, and puts a refusal into words.
 
 use access::{Caller, Right, Sight};
+use api::error::OutOfSight;
 use api::footage::{Job, rfc3339};
 use wire::text::excerpt;
 use wire::{SiteId, UnixMicros};
@@ -40,7 +41,7 @@ pub(crate) fn of_whole(
     let sight = sight(caller, right, camera)?;
     match sight.covers((from, to.min(wire::clock::wall()).max(from))) {
         true => Ok(sight),
-        false => Err(out_of_sight(caller, right, camera, &sight)),
+        false => Err(out_of_sight(caller, right, camera, (from, to), &sight)),
     }
 }
 
@@ -48,7 +49,7 @@ pub(crate) fn of_whole(
 pub(crate) fn of_part(caller: &Caller, camera: Named<'_>, range: Period) -> Result<Sight, ApiError> {
     let sight = sight(caller, Right::View, camera)?;
     let has_part = sight.is_unlimited() || sight.parts_of(range).next().is_some();
-    if has_part { Ok(sight) } else { Err(out_of_sight(caller, Right::View, camera, &sight)) }
+    if has_part { Ok(sight) } else { Err(out_of_sight(caller, Right::View, camera, range, &sight)) }
 }
 
 /// Fails unless the caller could make this export now. Returns the sight of each of its cameras.
@@ -56,10 +57,28 @@ pub(crate) fn of_export(caller: &Caller, job: &Job) -> Result<Vec<(String, Sight
     let of = |(camera, range): (String, Period)| {
         of_whole(caller, Right::Export, (job.site.as_str(), &camera), range).map(|sight| (camera, sight))
     };
-    job.footage().into_iter().map(of).collect()
+    let sights: Result<_, ApiError> = job.footage().into_iter().map(of).collect();
+    // Without clips, all cameras have the same range.
+    sights.map_err(|refusal| match job.clips.is_empty() {
+        true => refusal.of_cameras(job.streams.iter().map(|stream| stream.camera().to_owned()).collect()),
+        false => refusal,
+    })
 }
 
-fn out_of_sight(caller: &Caller, right: Right, (site, camera): Named<'_>, sight: &Sight) -> ApiError {
+fn out_of_sight(
+    caller: &Caller,
+    right: Right,
+    (site, camera): Named<'_>,
+    (from_us, to_us): Period,
+    sight: &Sight,
+) -> ApiError {
+    let footage = OutOfSight {
+        site: site.to_owned(),
+        cameras: vec![excerpt(camera)],
+        from_us,
+        to_us: to_us.min(wire::clock::wall()).max(from_us),
+        export: right == Right::Export,
+    };
     let period = |(from, to): &Period| match *to > wire::clock::wall() {
         true => format!("since {}", rfc3339(*from)),
         false => format!("from {} to {}", rfc3339(*from), rfc3339(*to)),
@@ -76,5 +95,5 @@ fn out_of_sight(caller: &Caller, right: Right, (site, camera): Named<'_>, sight:
         false => "",
         true => "; ask for more under Approvals, or with `holdfast approval ask`",
     };
-    ApiError::new(ErrorKind::Forbidden, limit + advice)
+    ApiError::new(ErrorKind::Forbidden, limit + advice).with_out_of_sight(footage)
 }

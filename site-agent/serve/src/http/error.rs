@@ -1,7 +1,7 @@
 //! Errors of the API, as `application/problem+json` (RFC 9457).
 
-use api::error::ErrorBody;
 pub use api::error::ErrorKind;
+use api::error::{ErrorBody, OutOfSight};
 use api::footage::Coverage;
 use archive::ArchiveError;
 use axum::body::Body;
@@ -81,6 +81,21 @@ impl ApiError {
     #[must_use]
     pub(crate) fn with_known(mut self, streams: Vec<String>) -> Self {
         self.body.known = Some(streams);
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn with_out_of_sight(mut self, footage: OutOfSight) -> Self {
+        self.body.out_of_sight = Some(footage);
+        self
+    }
+
+    /// Names further cameras that an approval of the refused time would have to cover.
+    #[must_use]
+    pub(crate) fn of_cameras(mut self, cameras: Vec<String>) -> Self {
+        if let Some(footage) = &mut self.body.out_of_sight {
+            footage.cameras = cameras;
+        }
         self
     }
 

@@ -1,10 +1,11 @@
-//! Leaves out the events that a caller may not see. An event is in sight if its start is.
+//! Leaves out the events that a caller may not see. An event is in sight if its start is. Whoever may watch a camera live
+//! also gets its current alarms, from a search whose range includes the present.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use access::{Caller, Right, Sight};
-use api::events::{CameraMarks, TypedEvent};
+use api::events::{CameraMarks, TypedEvent, kinds};
 use archive::others::{self, FoundPage, OtherArchives};
 use archive::{EventPosition, EventSearch};
 use wire::{SiteId, UnixMicros};
@@ -14,6 +15,10 @@ use crate::http::error::{ApiError, ErrorKind};
 
 const PAGE_EVENTS: usize = 1000;
 const PAGES_MAX: usize = 20;
+/// An alarm is current until this time after its end, and from this time before its start, since a site's clock may be ahead.
+const CURRENT_FOR: Duration = Duration::from_secs(60);
+
+type Period = (UnixMicros, UnixMicros);
 
 /// Neither the events nor the place of the next page tell of one that is out of sight.
 pub(super) fn search(
@@ -27,12 +32,15 @@ pub(super) fn search(
         return Ok(others::search_events(archive, sites, asked)?);
     }
     let mut found = FoundPage { events: Vec::new(), next: None, elsewhere: BTreeMap::new() };
-    let Some(mut search) = narrowed(shared, caller, sites, asked) else { return Ok(found) };
+    let present = present(asked, now);
+    let Some(mut search) = narrowed(shared, caller, sites, asked, present) else { return Ok(found) };
     let is_seen = |event: &TypedEvent| {
         let sight = SiteId::new(&event.site)
             .ok()
             .and_then(|site| caller.sight(Right::View, &site, &event.camera, now));
-        sight.is_some_and(|sight| sight.covers((event.start_us, event.match_us)))
+        sight.is_some_and(|sight| {
+            sight.covers((event.start_us, event.match_us)) || is_current_alarm(event, present)
+        })
     };
     for _ in 0..PAGES_MAX {
         let page = others::search_events(archive, sites, &search)?;
@@ -53,19 +61,32 @@ pub(super) fn search(
     ))
 }
 
+/// The times whose alarms are current, if the search asks for the present. Visits tell of earlier moments of an event.
+fn present(asked: &EventSearch, now: UnixMicros) -> Option<Period> {
+    ((asked.from..asked.to).contains(&now) && !asked.visits)
+        .then(|| (asked.from.max(now - CURRENT_FOR), asked.to.min(now + CURRENT_FOR)))
+}
+
+/// An alarm is any event other than motion.
+fn is_current_alarm(event: &TypedEvent, present: Option<Period>) -> bool {
+    event.details.kind != kinds::MOTION
+        && present.is_some_and(|(from, to)| from <= event.end_us && event.start_us < to)
+}
+
 /// To the cameras and times of which anything is in sight.
 fn narrowed(
     shared: &ApiState,
     caller: &Caller,
     sites: &BTreeMap<SiteId, OtherArchives>,
     asked: &EventSearch,
+    present: Option<Period>,
 ) -> Option<EventSearch> {
     let (mut cameras, mut from, mut to) = (BTreeSet::new(), asked.to, asked.from);
     for (site, stream) in shared.known().iter().filter(|(site, _)| sites.contains_key(site)) {
         let camera = stream.camera().to_owned();
         let sight = caller.sight(Right::View, site, &camera, wire::clock::wall());
         let sight = sight.filter(|_| asked.cameras.is_empty() || asked.cameras.contains(&camera));
-        for part in sight.iter().flat_map(|sight| sight.parts_of((asked.from, asked.to))) {
+        for part in sight.iter().flat_map(|sight| sight.parts_of((asked.from, asked.to)).chain(present)) {
             (from, to) = (from.min(part.0), to.max(part.1));
             cameras.insert(camera.clone());
         }

@@ -93,7 +93,8 @@ pub(crate) struct StepQuery {
 
 /// Find events across cameras and sites
 ///
-/// All that overlap with the range, which has at most 366 days.
+/// All that overlap with the range, which has at most 366 days. A limited role gets those of the times that it may see. If the
+/// range includes the present, it also gets the current alarms: the events other than motion that go on or have ended within a minute.
 #[utoipa::path(
     get,
     path = "/events",

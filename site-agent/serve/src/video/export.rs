@@ -101,6 +101,11 @@ fn plan(
     }
     match selection.plan(footage, options.tail.0) {
         Ok(plan) => Ok(plan),
+        Err(ExportError::Nothing) if !selection.withheld.is_empty() => {
+            let detail = "an original begins at a keyframe, and you may export none that this range needs: ask for a time that \
+                          begins earlier, or make a case, which gets a cut copy";
+            Err(ApiError::new(ErrorKind::Forbidden, detail))
+        }
         Err(ExportError::Nothing) => {
             let mut detail = "nothing in this range can be exported; see `coverage`".to_owned();
             if let Ok(Some(other)) = shared.stand_in_for_export(footage, range, choice) {

@@ -81,7 +81,18 @@ impl Clip {
     }
 
     /// `source` is a graph of ffmpeg's filters.
-    pub(crate) fn of(codec: VideoCodec, source: &str, (width, height): (u16, u16), b_frames: u8) -> Self {
+    pub(crate) fn of(codec: VideoCodec, source: &str, size: (u16, u16), b_frames: u8) -> Self {
+        Self::with_keyframes(codec, source, size, b_frames, 25)
+    }
+
+    /// Likewise, with a keyframe after every `interval` pictures.
+    pub(crate) fn with_keyframes(
+        codec: VideoCodec,
+        source: &str,
+        (width, height): (u16, u16),
+        b_frames: u8,
+        interval: u16,
+    ) -> Self {
         let (encoder, option, filter, format, tag, rfc6381) = match codec {
             VideoCodec::H264 => {
                 ("libx264", "-x264-params", "h264_mp4toannexb", "h264", "avc1", "avc1.64000d")
@@ -93,7 +104,8 @@ impl Clip {
         };
 
         let encode = ["-c:v", encoder, "-preset", "ultrafast", "-pix_fmt", "yuv420p", "-tag:v", tag];
-        let parameters = [option, &format!("aud=1:keyint=25:scenecut=0:open-gop=0:bframes={b_frames}")];
+        let parameters =
+            [option, &format!("aud=1:keyint={interval}:scenecut=0:open-gop=0:bframes={b_frames}")];
         let mp4 =
             made_once(&[&["-f", "lavfi", "-i", source], &encode[..], &parameters, &["-f", "mp4"]].concat());
         let raw = made_once(&["-i", &mp4, "-c", "copy", "-bsf:v", filter, "-f", format]);

@@ -1,5 +1,5 @@
 use std::io::Cursor;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use archive::live::LivePart;
 use media::proof::verify_export;
@@ -23,6 +23,10 @@ pub(crate) fn parts(origin: u8, start: UnixMicros) -> Vec<SegmentPart> {
 }
 
 pub(crate) fn publish(scene: &Scene, origin: u8, part: &SegmentPart) {
+    publish_at(scene, origin, part, wire::clock::now());
+}
+
+pub(crate) fn publish_at(scene: &Scene, origin: u8, part: &SegmentPart, since: Instant) {
     scene.live.publish(LivePart {
         site: site(),
         ledger: ledger(origin),
@@ -33,7 +37,7 @@ pub(crate) fn publish(scene: &Scene, origin: u8, part: &SegmentPart) {
         start: part.first_arrival.wall,
         end: part.last_arrival.wall,
         key: part.part > 0,
-        since: wire::clock::now(),
+        since,
     });
 }
 

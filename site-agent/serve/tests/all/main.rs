@@ -18,6 +18,7 @@ mod released;
 mod revocation;
 mod scene;
 mod shares;
+mod sight;
 mod sources;
 mod tampering;
 mod timeline;

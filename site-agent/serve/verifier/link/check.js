@@ -20,6 +20,7 @@ function notice(verdict, heading, ...sentences) {
 
 /** The worst result comes first. */
 function summarize(results) {
+  if (!results.length) return notice("unknown", "There is no original to check", "Download a cut copy, and give it to verify.html.");
   const checked = results.filter(({ file }) => !file.failure).map(({ wording }) => wording);
   const count = (verdict) => checked.filter(({ report }) => report.verdict === verdict).length;
   const some = (number) => (results.length === 1 ? "The original" : `${number} of ${results.length} originals`);

@@ -65,6 +65,33 @@ pub struct StillFile {
     pub sha256: String,
 }
 
+/// The start of a video whose original lacks a part, because that is stored together with footage that its maker may not export.
+///
+/// It is a masked copy without masks: converted to H.264, without sound, and with no picture from outside its period.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct CutCopy {
+    pub camera: String,
+    /// Its place among the export's `clips`, from 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clip: Option<usize>,
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    /// Absent if it couldn't be made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<StillFile>,
+    /// Why it couldn't.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_file: Option<String>,
+}
+
+impl CutCopy {
+    /// What its reader has to be told.
+    pub const NOTE: &str = "The original can only begin at a keyframe within the permitted time. This copy also has the pictures \
+                            before that. It is converted, has no sound, and is signed by the sender, not by the recorder.";
+}
+
 /// A frame that somebody keeps.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NewStill {

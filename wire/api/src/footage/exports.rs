@@ -10,7 +10,7 @@ use wire::{SiteId, StreamId, UnixMicros};
 use super::Masking;
 use super::bars::{BarSpan, SourcePeriod};
 use super::cases::{Case, CaseCopies, CaseLink, ExportHold};
-use super::clips::{CaseStill, Clip, ClipEvents, StillFile, StillMoment};
+use super::clips::{CaseStill, Clip, ClipEvents, CutCopy, StillFile, StillMoment};
 use super::source::FootageSource;
 use crate::names::SiteNames;
 
@@ -182,6 +182,10 @@ pub struct Job {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false, value_type = Object)]
     pub sights: BTreeMap<String, Sight>,
+    /// At most one for each camera or clip. They aren't among `files`, since `holdfast verify` accepts them only with `--masked`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub cut_copies: Vec<CutCopy>,
     /// It is a masked copy, and has no other video. Its check says `unsigned`, since no recorder has signed those pictures.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub masking: Option<Masking>,
@@ -220,7 +224,26 @@ impl Job {
             .stills
             .iter()
             .map(|CaseStill { moment, .. }| (moment.camera.clone(), (moment.at_us, moment.at_us)));
-        self.parts().map(|part| (part.stream.camera().to_owned(), part.range)).chain(stills).collect()
+        let videos = self.parts().map(|part| {
+            let files = self.files.iter().filter(|file| part.has(file)).map(|file| self.footage_of(file));
+            (part.stream.camera().to_owned(), files.fold(part.range, around))
+        });
+        videos.chain(stills).collect()
+    }
+
+    /// The range around all of [`Self::footage`].
+    pub fn footage_range(&self) -> (UnixMicros, UnixMicros) {
+        self.footage().into_iter().map(|(_, range)| range).fold((self.from_us, self.to_us), around)
+    }
+
+    /// The time that was asked for, and whatever the file shows before and after it.
+    pub fn footage_of(&self, file: &ExportedFile) -> (UnixMicros, UnixMicros) {
+        let asked = self.range_of(file);
+        if self.masking.is_some() {
+            return asked;
+        }
+        let from = file.from_us.or(file.times.first().map(|time| time.at_us));
+        around(asked, (from.unwrap_or(asked.0), file.to_us.unwrap_or(asked.1)))
     }
 
     pub fn sight(&self, camera: &str) -> Sight {
@@ -261,18 +284,29 @@ impl Job {
         self.files.iter().filter_map(|file| file.viewing_copy.as_ref())
     }
 
-    /// Of its videos, their viewing copies and its stills.
+    pub fn cut_copy_of(&self, part: &JobPart<'_>) -> Option<&CutCopy> {
+        self.cut_copies.iter().find(|copy| copy.camera == part.stream.camera() && copy.clip == part.clip)
+    }
+
+    pub fn cut_copy_files(&self) -> impl Iterator<Item = &StillFile> {
+        self.cut_copies.iter().filter_map(|copy| copy.file.as_ref())
+    }
+
+    /// Of its videos, their copies and its stills.
     pub fn video_bytes(&self) -> u64 {
         self.files
             .iter()
             .map(|file| file.bytes)
             .chain(self.viewing_copies().map(|copy| copy.bytes))
-            .chain(self.still_files().map(|still| still.bytes))
+            .chain(self.still_files().chain(self.cut_copy_files()).map(|file| file.bytes))
             .sum()
     }
 
     /// For a camera that has no file although the job is done. Such a camera may have been recorded all the same.
-    pub fn why_no_file(&self) -> &'static str {
+    pub fn why_no_file(&self, part: &JobPart<'_>) -> &'static str {
+        if self.cut_copy_of(part).is_some() {
+            return "an original can't be cut to this time without footage that the exporter may not see";
+        }
         match (self.recorder.is_some(), self.incomplete) {
             (false, false) => "the exporter had no footage of it",
             (true, false) => {
@@ -339,6 +373,14 @@ pub struct ExportedFile {
     /// When its pictures were recorded: an entry for its start, and for each jump, as after a gap. Empty if they are too many.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub times: Vec<VideoTime>,
+    /// The end of its last picture, which can be later than was asked for. Absent in exports of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub to_us: Option<UnixMicros>,
+    /// The start of its first picture, which is a keyframe and so can be earlier. Likewise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub from_us: Option<UnixMicros>,
     /// A case has one of each video that isn't H.264.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub viewing_copy: Option<ViewingCopy>,
@@ -351,6 +393,10 @@ pub struct ExportedFile {
     /// Only of a clip.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<ClipEvents>,
+}
+
+fn around(one: (UnixMicros, UnixMicros), other: (UnixMicros, UnixMicros)) -> (UnixMicros, UnixMicros) {
+    (one.0.min(other.0), one.1.max(other.1))
 }
 
 impl ExportedFile {

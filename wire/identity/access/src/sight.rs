@@ -44,6 +44,19 @@ impl Sight {
         self.periods.iter().any(|period| period.0 <= from && to <= period.1)
     }
 
+    /// Without the periods that have nothing of this range.
+    #[must_use]
+    pub fn around(&self, (from, to): Period) -> Self {
+        Self {
+            periods: self
+                .periods
+                .iter()
+                .copied()
+                .filter(|period| period.0 <= to && from <= period.1)
+                .collect(),
+        }
+    }
+
     /// The parts of a range that may be seen.
     pub fn parts_of(&self, (from, to): Period) -> impl Iterator<Item = Period> {
         self.periods

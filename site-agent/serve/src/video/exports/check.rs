@@ -10,6 +10,7 @@ use media::proof::{
     DeclaredGap, FootageRole, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict, caveats, hex,
     statements, verify_export_with,
 };
+use playback::export::WITHHELD;
 use ring::digest::{Context, SHA256, digest};
 use wire::UnixMicros;
 use wire::signing::Authority;
@@ -129,6 +130,9 @@ pub(super) fn faults(report: &Report, times: &impl ShowTime) -> Vec<String> {
 }
 
 pub(super) fn describe_gap(gap: &DeclaredGap) -> String {
+    if gap.state == WITHHELD {
+        return "recorded, but stored together with footage that the exporter may not see".to_owned();
+    }
     let cause = gap.cause.as_deref().map(human::describe_cause);
     let what = match (gap.state.as_str(), cause) {
         ("gap", cause) => cause.unwrap_or_else(|| human::describe_cause("unspecified")),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Caller, Right};
+use access::{Caller, Right, Sight};
 use api::footage::{
     Case, CaseStill, Clip, CreatedExport, ExportHold, ExportRecorder, Job, JobPart, JobState, Masking,
     NewExport, NewMaskedCopy,
@@ -15,6 +15,7 @@ use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use jiff::tz::TimeZone;
 use media::proof::{DeclaredRecorder, RecorderKind};
+use playback::StreamFootage;
 use playback::export::{ExportError, RecorderChoice, Selection};
 use wire::holds::HOLD_CAMERAS_MAX;
 use wire::text::excerpt;
@@ -201,6 +202,7 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         deletion_waits: false,
         names: Default::default(),
         sights: Default::default(),
+        cut_copies: Vec::new(),
         masking: None,
         clips,
         stills: new
@@ -284,6 +286,14 @@ fn time_zone(shared: &ApiState, site: &SiteId, of_client: Option<&str>) -> Strin
     of_site.as_deref().into_iter().chain(of_client).find_map(known).unwrap_or_else(|| "UTC".to_owned())
 }
 
+impl ApiState {
+    /// What a job's originals are made of. That of a masked copy is only decoded, and the copy is black outside the job's range.
+    pub(super) fn footage_of_job<'a>(&'a self, job: &'a Job, stream: &'a StreamId) -> StreamFootage<'a> {
+        let sight = if job.masking.is_some() { Sight::unlimited() } else { job.sight(stream.camera()) };
+        self.footage(&job.site, stream, sight)
+    }
+}
+
 pub(super) fn recorder_choice(job: &Job) -> Result<Option<RecorderChoice>, ApiError> {
     job.recorder.as_deref().map(str::parse).transpose().map_err(|error| ApiError::invalid("recorder", error))
 }
@@ -299,7 +309,7 @@ fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
     let (mut recorders, mut unmatched) = (Vec::new(), Vec::new());
     let mut stand_ins = Vec::new();
     for JobPart { stream, range, .. } in job.parts() {
-        let footage = shared.footage(&job.site, stream, job.sight(stream.camera()));
+        let footage = shared.footage_of_job(job, stream);
         let stand_in = shared.stand_in_for_export(&footage, range, choice.as_ref())?;
         let has_stand_in = job.other_streams && stand_in.is_some();
         stand_ins.extend(stand_in.filter(|_| job.masking.is_none()));
@@ -313,7 +323,7 @@ fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
         if !job.incomplete {
             check_complete(&selection, range)?;
         }
-        amounts.add(&selection.timeline.spans);
+        amounts.add_selection(&selection);
         if fetches {
             amounts.add_fetched(&selection.timeline.spans);
         }

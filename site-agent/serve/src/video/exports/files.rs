@@ -23,7 +23,7 @@ use crate::video::verifier::{self, VERIFIER_PAGE};
 /// A player gets at most so much for a request with an open end. The store's pieces are a multiple of it.
 const PLAYED_BYTES: usize = 2 << 20;
 
-/// An original, its viewing copy, or a still.
+/// An original, a copy of it, or a still.
 pub(super) struct Pictures<'a> {
     pub(super) name: &'a str,
     pub(super) camera: &'a str,
@@ -35,7 +35,7 @@ pub(super) struct Pictures<'a> {
 pub(super) fn pictures(job: &Job) -> impl Iterator<Item = Pictures<'_>> {
     let videos = job.files.iter().flat_map(|file| {
         let (ExportedFile { name, camera, bytes, sha256, viewing_copy, .. }, range) =
-            (file, job.range_of(file));
+            (file, job.footage_of(file));
         let copy = viewing_copy.as_ref().map(|copy| Pictures {
             name: &copy.name,
             camera,
@@ -45,7 +45,18 @@ pub(super) fn pictures(job: &Job) -> impl Iterator<Item = Pictures<'_>> {
         });
         [Pictures { name, camera, range, bytes: *bytes, sha256: sha256.as_ref() }].into_iter().chain(copy)
     });
-    videos.chain(job.stills.iter().filter_map(|still| {
+    let cut_copies = job.cut_copies.iter().filter_map(|copy| {
+        let file = copy.file.as_ref()?;
+        let range = (copy.from_us, copy.to_us);
+        Some(Pictures {
+            name: &file.name,
+            camera: &copy.camera,
+            range,
+            bytes: file.bytes,
+            sha256: Some(&file.sha256),
+        })
+    });
+    videos.chain(cut_copies).chain(job.stills.iter().filter_map(|still| {
         let (file, range) = (still.file.as_ref()?, (still.moment.at_us, still.moment.at_us));
         Some(Pictures {
             name: &file.name,
@@ -113,7 +124,8 @@ fn note(job: &Job, detail: String) -> AuditDetails {
         site: Some(job.site.clone()),
         detail,
         parts: job.footage(),
-        ..AuditDetails::of_footage(job.from_us, job.to_us)
+        footage: Some(job.footage_range()),
+        ..AuditDetails::default()
     }
 }
 

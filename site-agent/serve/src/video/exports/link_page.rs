@@ -3,7 +3,7 @@
 //! Its script is in `verifier/link`. Without the script, the videos still play and download.
 
 use api::footage::{
-    BUNDLE_FILE, CaseLink, ExportedFile, FileCheck, FileGap, FileVerdict, Job, JobPart, REPORT_FILE,
+    BUNDLE_FILE, CaseLink, CutCopy, ExportedFile, FileCheck, FileGap, FileVerdict, Job, JobPart, REPORT_FILE,
     SourcePeriod,
 };
 use api::status::human;
@@ -41,6 +41,7 @@ impl<'a> LinkPage<'a> {
             let mut files = job.files.iter().filter(|file| part.has(file));
             all.camera(&part, files.next(), index < PRELOADED_MAX);
             files.for_each(|file| all.camera(&part, Some(file), index < PRELOADED_MAX));
+            job.cut_copy_of(&part).into_iter().for_each(|copy| all.cut_copy(copy));
         }
         all.page.markup("</div>\n");
         all.stills();
@@ -107,7 +108,9 @@ impl<'a> LinkPage<'a> {
                 self.events(file);
                 self.files(file);
             }
-            None => self.page.warning(&format!("There is no video of this camera: {}.", job.why_no_file())),
+            None => {
+                self.page.warning(&format!("There is no video of this camera: {}.", job.why_no_file(part)))
+            }
         }
         self.page.markup("</section>\n");
     }
@@ -143,6 +146,26 @@ impl<'a> LinkPage<'a> {
             page.warning("This video is incomplete: a server that has a part of it was down.");
         }
         file.stopped.iter().for_each(|why| page.warning(&format!("This video ends early: {why}.")));
+    }
+
+    /// Its pictures show their time, so it needs none of the page's tools.
+    fn cut_copy(&mut self, copy: &CutCopy) {
+        let Some(file) = &copy.file else { return };
+        let heading = format!("{}, cut copy", self.job.names.of_camera(&copy.camera));
+        self.page.open("section class=\"cut-copy\"", &[("aria-label", &heading)]);
+        self.page.element("h2", &heading);
+        self.page.open(
+            "video controls playsinline preload=\"none\" controlslist=\"nodownload\"",
+            &[("src", &format!("{}/videos/{}", self.path, file.name))],
+        );
+        self.page.markup("</video>\n");
+        self.page.element("p", &format!("{}. {}", self.period(copy.from_us, copy.to_us), CutCopy::NOTE));
+        self.page.markup("<dl>\n");
+        self.page.element("dt", &format!("Cut copy, not the original: H.264, {}", human::bytes(file.bytes)));
+        self.page.markup("<dd>");
+        self.download("a", &file.name, &file.name);
+        self.page.element("code", &format!("SHA-256 {}", file.sha256));
+        self.page.markup("</dd>\n</dl>\n</section>\n");
     }
 
     fn events(&mut self, file: &ExportedFile) {

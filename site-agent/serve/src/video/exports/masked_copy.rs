@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{self, BufReader, Seek, SeekFrom, Write};
+use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use archive::footage_files::{ExportFile, FootageKeys};
 use media::VideoCodec;
 use media::proof::{Report, mask_statement, verdict_line};
 use playback::masking::{Canvas, Painter};
+use wire::UnixMicros;
 use wire::signing::Signer;
 
 use super::check::{self, Checked};
@@ -47,8 +49,9 @@ impl MaskedCopy<'_> {
         let (path, source) =
             (folder.join(&name), ExportFile::open(self.keys, &folder.join(&original.file.name))?);
         fs::remove_file(folder.join(&original.file.name))?;
-        let bytes =
-            self.write(source, &original.report, &path).inspect_err(|_| drop(fs::remove_file(&path)))?;
+        let bytes = self
+            .write(source, &original.report, UnixMicros::MIN..UnixMicros::MAX, &path)
+            .inspect_err(|_| drop(fs::remove_file(&path)))?;
         let Checked { report, sha256 } = check::read_back(self.keys, &path, self.signer.authority())?;
         let file = ExportedFile {
             name,
@@ -61,7 +64,14 @@ impl MaskedCopy<'_> {
         Ok(ReportedFile { file, report })
     }
 
-    fn write(&self, source: ExportFile, original: &Report, path: &Path) -> io::Result<u64> {
+    /// Leaves out the frames that weren't recorded within `kept`, and returns the copy's length.
+    pub(super) fn write(
+        &self,
+        source: ExportFile,
+        original: &Report,
+        kept: Range<UnixMicros>,
+        path: &Path,
+    ) -> io::Result<u64> {
         if !original.ok {
             return Err(io::Error::other(format!(
                 "its original fails the check: {}",
@@ -77,7 +87,7 @@ impl MaskedCopy<'_> {
         );
         let caption = |at| times.zoned(at).strftime("%F %T %:z").to_string();
         let (mut canvas, mut frames) = (None, 0);
-        media::masked_copy::write(BufReader::new(source), &mut copy, |piece| {
+        media::masked_copy::write(BufReader::new(source), &mut copy, kept, |piece| {
             (self.go_on)(frames as f64 / original.frames.max(1) as f64, fs::metadata(path)?.len())?;
             frames += piece.times.len();
             let canvas = *canvas

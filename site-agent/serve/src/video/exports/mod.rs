@@ -6,6 +6,7 @@
 mod bundle;
 mod check;
 pub(crate) mod create;
+mod cut_copy;
 mod files;
 mod gather;
 mod http;
@@ -84,7 +85,8 @@ pub(crate) async fn work(shared: Weak<ApiState>) {
         }
         let (working, of) = (strong.clone(), job.clone());
         let written = background::run_now(move || working.write_videos(&of, gathered)).await;
-        if written.iter().flatten().any(|one| one.to_convert.is_some()) {
+        let may_need_cut_copies = !job.sights.is_empty();
+        if may_need_cut_copies || written.iter().flatten().any(|one| one.to_convert.is_some()) {
             let converting = converting.clone();
             beside.spawn(async move {
                 let _turn = converting.acquire().await; // it is never closed
@@ -150,6 +152,7 @@ impl ApiState {
         }
         let folder = self.exports.folder(&job.id);
         let count = parts.len();
+        let needs_cut_copy = parts.iter().any(|part| matches!(self.period_to_cut(job, part), Ok(Some(_))));
         self.exports
             .change_job(&job.id, |job| (job.state, job.detail) = (JobState::Running, String::new()))
             .map_err(ApiError::internal)?;
@@ -166,7 +169,7 @@ impl ApiState {
             streams.push(one);
         }
         match gathered {
-            _ if !streams.is_empty() => Ok(streams),
+            _ if !streams.is_empty() || needs_cut_copy => Ok(streams),
             Some(Gathering::Over { failure: Some(why) }) => Err(ApiError::not_found(format!(
                 "the footage is still at the site, and can't be fetched now: {why}"
             ))),
@@ -174,7 +177,7 @@ impl ApiState {
         }
     }
 
-    /// The viewing copies, the stills and the report.
+    /// The copies, the stills and the report.
     fn write_rest(&self, mut job: Job, mut streams: Vec<ExportedStream>) -> Result<(), ApiError> {
         let folder = self.exports.folder(&job.id);
         let count = job.parts().count().max(streams.len()) as f64;
@@ -229,6 +232,17 @@ impl ApiState {
         if !self.exports.set_progress(&job.id, 1.0) {
             return Ok(()); // it was deleted with its folder, or the hub has it
         }
+        job.cut_copies = self.make_cut_copies(&job, copies_left)?;
+        if files.is_empty() && job.cut_copy_files().next().is_none() {
+            let why = job
+                .cut_copies
+                .iter()
+                .find_map(|copy| copy.no_file.as_deref())
+                .unwrap_or("its footage is gone");
+            return Err(ApiError::not_found(format!(
+                "the permitted time has no keyframe at which an original could begin, and no cut copy was made: {why}"
+            )));
+        }
         job.stills = story::make_stills(self, &job);
         self.write_report(&job, &files).map_err(ApiError::internal)
     }
@@ -242,8 +256,10 @@ impl ApiState {
         file.sync_all()?;
         let report = ExportReport { bytes: page.len() as u64, sha256: check::sha256(page.as_bytes()) };
         self.exports.change_job(&job.id, |stored| {
-            (stored.report, stored.authorities, stored.stills) =
-                (Some(report), authorities, job.stills.clone())
+            stored.report = Some(report);
+            stored.authorities = authorities;
+            stored.stills.clone_from(&job.stills);
+            stored.cut_copies.clone_from(&job.cut_copies);
         })
     }
 
@@ -256,7 +272,7 @@ impl ApiState {
             who: job.by.clone(),
             action: "finishExport".to_owned(),
             site: Some(job.site.to_string()),
-            footage_us: Some((job.from_us, job.to_us)),
+            footage_us: Some(job.footage_range()),
             detail: format!("export {id}{case}: {name}, SHA-256 {sha256}"),
             ..Record::default()
         };

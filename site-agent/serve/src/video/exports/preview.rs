@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use api::status::human;
 use archive::coverage::{RecordingCompleteness, Span, SpanKind};
+use playback::export::Selection;
 
 use crate::context::stand_ins::StandIn;
 
@@ -16,12 +17,22 @@ pub(super) struct Amounts {
     unfinished: Duration,
     /// The part of `exported` that has to come from the site first.
     fetched: Duration,
+    /// Stored together with footage that the caller may not export.
+    withheld: Duration,
     /// Some footage exists or may exist, here or elsewhere.
     has_footage: bool,
 }
 
 impl Amounts {
-    pub(super) fn add(&mut self, spans: &[Span]) {
+    pub(super) fn add_selection(&mut self, Selection { timeline, withheld, .. }: &Selection) {
+        let is_withheld =
+            |span: &Span| withheld.iter().any(|(from, to)| *from < span.end && span.start < *to);
+        self.add(timeline.spans.iter().filter(|span| !is_withheld(span)));
+        self.withheld += withheld.iter().map(|(from, to)| to.since(*from)).sum::<Duration>();
+        self.has_footage |= !withheld.is_empty();
+    }
+
+    fn add<'a>(&mut self, spans: impl IntoIterator<Item = &'a Span>) {
         for span in spans {
             match span.what {
                 SpanKind::Recorded { place: RecordingCompleteness::Tail, .. } => {
@@ -47,7 +58,7 @@ impl Amounts {
 
     /// `elsewhere` says where footage is that can't be reached.
     pub(super) fn describe(&self, cameras: &str, wanted: Duration, elsewhere: Option<&str>) -> String {
-        let missing = wanted.saturating_sub(self.exported + self.unfinished);
+        let missing = wanted.saturating_sub(self.exported + self.unfinished + self.withheld);
         let mut parts = vec![format!("export {} s of {cameras}", self.exported.as_secs())];
         match elsewhere {
             Some(place) => {
@@ -56,8 +67,17 @@ impl Amounts {
             None if !missing.is_zero() => {
                 parts.push(format!("{} are missing or not here yet", seconds(missing)))
             }
-            None if (self.unfinished + self.fetched).is_zero() => parts.push("nothing is missing".to_owned()),
+            None if (self.unfinished + self.fetched + self.withheld).is_zero() => {
+                parts.push("nothing is missing".to_owned())
+            }
             None => {}
+        }
+        if !self.withheld.is_zero() {
+            parts.push(format!(
+                "{} at the start or end are stored together with footage that you may not export, so the original lacks them; \
+                 what it lacks of its first minute is in a cut copy",
+                seconds(self.withheld)
+            ));
         }
         if !self.fetched.is_zero() {
             parts.push(format!(

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::footage::{CaseStill, ExportedFile, Job, ViewingCopy};
+use api::footage::{CaseStill, CutCopy, ExportedFile, Job, ViewingCopy};
 use api::status::human;
 use media::proof::{Report, ShowTime, Verdict, caveats, statements, verdict_line};
 use wire::UnixMicros;
@@ -52,11 +52,15 @@ pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) 
         let camera = job.part_title(&part);
         let mut own = files.iter().filter(|one| part.has(&one.file)).peekable();
         if own.peek().is_none() {
-            page.warning(&format!("{camera} has no file: {}.", job.why_no_file()));
+            page.warning(&format!("{camera} has no file: {}.", job.why_no_file(&part)));
         }
         own.flat_map(|one| warnings(&camera, one)).for_each(|text| page.warning(&text));
+        if let Some(why) = job.cut_copy_of(&part).and_then(|copy| copy.no_file.as_ref()) {
+            page.warning(&format!("{camera} has no cut copy with the time that an original lacks: {why}."));
+        }
     }
     files.iter().for_each(|one| file_section(&mut page, job, one, &times));
+    job.cut_copies.iter().for_each(|copy| cut_copy_section(&mut page, job, copy, &times));
     let still = |still: &CaseStill| {
         let what = match &still.file {
             Some(file) => format!("{}, SHA-256 {}", file.name, file.sha256),
@@ -100,6 +104,18 @@ fn warnings(camera: &str, ReportedFile { file, report }: &ReportedFile) -> Vec<S
     let stopped = file.stopped.as_ref().map(|why| format!("{camera}: the file ends early: {why}."));
     let stand_in = file.stand_in_note().map(|note| format!("{camera}, {}: {note}", file.name));
     [stand_in, verdict, incomplete, stopped].into_iter().flatten().collect()
+}
+
+fn cut_copy_section(page: &mut Page, job: &Job, copy: &CutCopy, times: &LocalTimes) {
+    let Some(file) = &copy.file else { return };
+    page.markup("<table>\n<thead><tr><th colspan=\"2\">");
+    page.element("h2", &format!("Cut copy of camera {}", job.camera_title(&copy.camera)));
+    page.markup("</th></tr></thead>\n");
+    page.code_fact("File", &file.name);
+    page.code_fact("SHA-256", &file.sha256);
+    page.fact("Period", &times.range(copy.from_us, copy.to_us));
+    page.fact("Note", &format!("{} To check it, add --masked to the command.", CutCopy::NOTE));
+    page.markup("</table>\n");
 }
 
 fn file_section(

@@ -13,8 +13,8 @@ use media::proof::DeclaredCase;
 use media::seekable::SeekableWriter;
 use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, Selection};
 use service::compat::Release;
-use wire::StreamId;
 use wire::shares::SharedLimit;
+use wire::{StreamId, UnixMicros};
 
 use super::check::{self, Checked, file_check};
 use super::report::ReportedFile;
@@ -39,9 +39,9 @@ pub(super) struct ExportedStream {
     pub(super) to_convert: Option<Duration>,
 }
 
-struct WrittenFile {
+pub(super) struct WrittenFile {
     bytes: u64,
-    checked: Checked,
+    pub(super) checked: Checked,
     times: Vec<VideoTime>,
 }
 
@@ -55,7 +55,7 @@ impl ApiState {
         if !job.other_streams {
             return Ok(None);
         }
-        let footage = self.footage(&job.site, part.stream, job.sight(part.stream.camera()));
+        let footage = self.footage_of_job(job, part.stream);
         let stand_in =
             self.stand_in_for_export(&footage, part.range, create::recorder_choice(job)?.as_ref())?;
         Ok(stand_in.map(|one| one.stream))
@@ -70,7 +70,7 @@ impl ApiState {
         progress: &dyn Fn(f64) -> bool,
     ) -> Result<Option<ExportedStream>, ApiError> {
         let JobPart { stream, range, clip, .. } = *part;
-        let footage = self.footage(&job.site, stream, job.sight(stream.camera()));
+        let footage = self.footage_of_job(job, stream);
         let selection = match Selection::make(&footage, range, create::recorder_choice(job)?.as_ref()) {
             Err(ExportError::NoSuchRecorder(_)) => return Ok(None),
             selection => selection?,
@@ -124,6 +124,8 @@ impl ApiState {
             sha256: Some(sha256),
             check: Some(file_check(&report, &LocalTimes::of(job))),
             codec: codec.map(|codec| codec.name().to_owned()),
+            from_us: report.ok.then_some(UnixMicros(report.from_us)),
+            to_us: report.ok.then_some(UnixMicros(report.to_us)),
             times: if times.len() <= check::LISTED_MAX { times } else { Vec::new() },
             viewing_copy: None,
             no_viewing_copy: None,
@@ -134,7 +136,7 @@ impl ApiState {
     }
 
     /// `None` if the job was deleted meanwhile.
-    fn write_export(
+    pub(super) fn write_export(
         &self,
         job: &Job,
         plan: ExportPlan,

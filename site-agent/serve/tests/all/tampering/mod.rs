@@ -1,5 +1,6 @@
 //! Signed exports, genuine and tampered with, in both verifiers.
 
+mod cut_copy;
 mod masked;
 mod page;
 mod seeds;
