@@ -195,6 +195,19 @@ test('a site’s own recorder is searched too, and long results have pages', asy
   await expect(results(page).locator('img')).toHaveCount(3);
 });
 
+test('a live-only role gets the current alarms, and is told why it gets nothing else', async ({ page }) => {
+  const [, door] = await movements();
+  await signIn(page, 'wall', [{ role: 'viewer', scope: 'all', limits: { last_minutes: 0 } }]);
+  await rig.api('POST', `/sites/${door.site}/cameras/door/events`, { kind: 'ring', text: 'A parcel' });
+  await page.goto('/live');
+  await expect(page.getByRole('log', { name: 'Alarms' })).toContainText('A parcel');
+  await page.goto('/search?kind=motion');
+  await expect(headline(page)).toHaveText('No event found in what you may see.');
+  await expect(page.getByRole('main')).toContainText('You may only watch live');
+  await page.goto(`/timeline?site=${door.site}&camera=door&at=${door.start_us}`);
+  await expect(large(page)).toContainText(/You may only watch live.*An administrator can change your role/);
+});
+
 test('motion is switched on in the settings, and the site’s page shows that it works', async ({ page }) => {
   await signIn(page);
   await page.goto('/sites/shop-1');

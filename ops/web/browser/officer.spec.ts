@@ -38,7 +38,7 @@ test('a guard of the tills asks, the officer approves, and the customer gets a m
   await expect(page.getByRole('row', { name: /guard/ })).toContainText('only till-*, may export');
 
   await open(page, 'guard', `/timeline?site=shop-1&camera=till-1&at=${fromMs * 1000}`);
-  await expect(page.locator('figure.big')).toContainText('ask for more under Approvals');
+  await expect(page.locator('figure.big')).toContainText('need the approval of a second person');
   await review(page);
   await page.goto('/approvals');
   await press(page, 'Ask for approval');
@@ -53,6 +53,12 @@ test('a guard of the tills asks, the officer approves, and the customer gets a m
   await expect(page.getByRole('main')).toContainText('holdfast approval confirm');
   await expect(page.getByRole('link', { name: 'Live' })).toHaveCount(0);
   await rig.api('POST', '/approvers/officer/confirm', {});
+  await page.getByRole('link', { name: /^Problems/ }).click();
+  const waiting = page.getByRole('article').filter({ hasText: 'waits for an approver' });
+  await waiting.waitFor();
+  await review(page);
+  await waiting.getByRole('link', { name: 'Approvals' }).click();
+  await expect(page.getByRole('table')).toContainText('Its footage is kept meanwhile');
   await press(page, 'Approve the request of guard');
   await press(dialog, 'Approve');
   await expect(page.getByRole('table')).toContainText('Approved by officer');
@@ -97,6 +103,59 @@ test('a guard of the tills asks, the officer approves, and the customer gets a m
   await expect(page.getByRole('table')).toContainText(/Customer.*guard.*Play/s);
   await review(page);
 });
+
+for (const [size, viewport] of Object.entries({
+  desk: { width: 1440, height: 900 },
+  phone: { width: 390, height: 844 },
+})) {
+  test(`every page says which right is lacking, and offers to ask: ${size}`, async ({ page }) => {
+    const user = `clerk-${size}`;
+    const atUs = fromMs * 1000;
+    const main = page.getByRole('main');
+    const dialog = page.getByRole('dialog');
+    const range = `from=${atUs}&to=${atUs + 5e6}`;
+    await page.setViewportSize(viewport);
+    await signIn(page, user, [{ role: 'operator', scope: 'all', export: true }]);
+    await rig.api('POST', '/sites/shop-1/cameras/till-1/events', { kind: 'ring', text: size });
+    await page.goto('/live?site=shop-1');
+    await expect(page.getByRole('log', { name: 'Alarms' })).toContainText(size);
+
+    const exportForm = `/exports/new?site=shop-1&cameras=till-1&${range}`;
+    for (const [path, lacksRight] of [
+      ['/', false],
+      ['/sites/shop-1', false],
+      ['/sites/shop-1/cameras/till-1', false],
+      ['/problems', false],
+      ['/report', false],
+      ['/search?kind=refund', true],
+      [`/timeline?site=shop-1&camera=till-1&at=${atUs}`, true],
+      [`/exports/masked?site=shop-1&camera=till-1&${range}`, true],
+      [exportForm, true],
+    ] as const) {
+      await page.goto(path);
+      await expect(headline(page)).toBeAttached();
+      await expect(main.getByRole('button', { name: 'Ask for approval' }), path).toHaveCount(+lacksRight);
+      await review(page);
+      await expect(main, path).not.toContainText(/could not be loaded|in a year|No event matches|approval ask/);
+    }
+
+    await press(main, 'Ask for approval');
+    await expect(dialog.getByLabel('till-1')).toBeChecked();
+    await fill(dialog, { Reason: 'Theft' });
+    await press(dialog, 'Ask');
+    await expect(main).toContainText('Your request waits for an approver');
+    await open(page, 'officer', '/approvals');
+    await press(page, `Approve the request of ${user}`);
+    await press(dialog, 'Approve');
+    await expect(page.getByRole('row', { name: user })).toContainText('Approved by officer');
+
+    await open(page, user, exportForm);
+    await expect(main).toContainText('cut copy');
+    await main.getByRole('button', { name: /^Export/ }).click();
+    await expect(page.getByRole('table', { name: 'Files' })).toContainText('_cut-copy.mp4');
+    await review(page);
+  });
+}
 
 test('one field limits both copies, and the preview and the report say what the site really keeps', async ({
   page,

@@ -2,6 +2,7 @@
 
 import { events, search } from './events/texts';
 import { count, locale, number } from './lib/count';
+import { sight } from './lib/sight-texts';
 import { alerts } from './pages/alerts/texts';
 import { approvals } from './pages/approvals/texts';
 import { cameraSettings } from './pages/camera-settings/texts';
@@ -25,6 +26,7 @@ export const t = {
   locale,
   number,
   approvals,
+  sight,
   masking,
   events,
   search,
@@ -583,6 +585,12 @@ export const t = {
         .replace(/[A-Z]/g, ' $&')
         .toLowerCase()
         .replace(/^./, (first) => first.toUpperCase()),
+    missing: (all: { machine: string; why: string }[]) =>
+      all
+        .slice(0, 10)
+        .map(({ machine, why }) => `Records of ${machine} may be missing here: ${why}.`)
+        .concat(all.length > 10 ? `So may those of ${all.length - 10} more.` : [])
+        .join(' '),
     broken: (records: string[]) =>
       `The log was altered: these records were changed or follow a removed one: ${records.join(', ')}.`,
   },

@@ -16,6 +16,7 @@
   import { fetchFromAnyNode } from '../lib/failover';
   import { href } from '../lib/links';
   import { session } from '../lib/session.svelte';
+  import { momentOf, sight } from '../lib/sight.svelte';
   import { SECOND } from '../lib/time';
   import { t } from '../texts';
 
@@ -43,6 +44,8 @@
   let naturalHeight = $state(0);
   let isInView = $state(false);
   let recentUs = $state(clock.nowUs() - DELAY);
+  const limit = $derived(sight.limitOn(momentOf({ site, camera }, atUs ?? recentUs)));
+  const isForbidden = $derived(!!limit && (!!atUs || limit.kind === 'camera'));
   // The latest picture counts as live. The fragment only makes it another address.
   const url = $derived(
     !atUs && session.mayBeLiveOnly
@@ -57,7 +60,7 @@
 
   $effect(() => {
     if (!isInView) return;
-    if (!session.may('watch', site)) return void (source = null);
+    if (isForbidden || !session.may('watch', site)) return void (source = null);
     const [wanted, request] = [url, new AbortController()];
     dueUs = Infinity;
     queue = queue.then(() => load(wanted, request.signal));
@@ -92,7 +95,7 @@
   {@attach observe}
 >
   {#if source}<img src={source} alt="" bind:naturalWidth bind:naturalHeight />{:else if source === null}<small>
-      {#if absent}{@render absent()}{:else}{t.common.noPicture}{/if}
+      {#if isForbidden}{t.sight.title}{:else if absent}{@render absent()}{:else}{t.common.noPicture}{/if}
     </small>{/if}
   {@render children?.()}
 </span>

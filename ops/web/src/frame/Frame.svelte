@@ -5,6 +5,7 @@
   import { problems } from '../lib/problems.svelte';
   import { router } from '../lib/router.svelte';
   import { session } from '../lib/session.svelte';
+  import { sight } from '../lib/sight.svelte';
   import { t } from '../texts';
   import Banner from './Banner.svelte';
   import DeadEnd from './DeadEnd.svelte';
@@ -16,6 +17,7 @@
   const title = $derived(route?.params.site ? fleet.name(route.params.site) : (route?.title ?? t.frame.notFound));
 
   $effect(() => fleet.follow(session.isHub));
+  $effect(() => sight.follow());
   $effect(() => {
     if (fleet.sites) void problems.reload();
   });
@@ -64,3 +66,8 @@
     {#key route}{@render page(route.load, route.params)}{/key}
   {/if}
 </div>
+{#if sight.asking}
+  {#await import('../pages/approvals/AskDialog.svelte') then { default: AskDialog }}
+    <AskDialog footage={sight.asking} onclose={() => (sight.asking = undefined)} ondone={sight.reload} />
+  {/await}
+{/if}

@@ -15,6 +15,8 @@ export class ApiError extends Error {
     message: string,
     /** The end of the problem’s `type`. */
     readonly kind?: string,
+    /** The footage that was refused because of its time. */
+    readonly outOfSight?: Schemas['OutOfSight'] | null,
   ) {
     super(message);
   }
@@ -46,9 +48,9 @@ export async function ok<T>(request: Promise<{ data?: T; error?: unknown; respon
     throw new ApiError(0, error instanceof Unanswered ? t.common.unanswered : t.common.noAnswer);
   });
   if (response.ok) return withoutOverrides(data as T);
-  const { detail, type } = (error ?? {}) as { detail?: string; type?: string };
+  const { detail, type, out_of_sight } = (error ?? {}) as Partial<Schemas['Problem']>;
   const message = detail ? sentence(withoutOverrides(detail)) : t.common.httpStatus(response.status);
-  throw new ApiError(response.status, message, type?.split(':').at(-1));
+  throw new ApiError(response.status, message, type?.split(':').at(-1), out_of_sight);
 }
 
 /** Follows `next` until a list is complete. */

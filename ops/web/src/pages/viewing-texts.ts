@@ -76,7 +76,7 @@ export const live = {
     undecodable: 'This browser cannot decode the video.',
     disconnected: 'The connection to the server is lost. Reconnecting…',
     rate_limited: 'Too many cameras were opened in a short time. Trying again…',
-    refused: 'The server refuses to show this camera.',
+    refused: 'You may not watch this camera, or the server does not know it.',
   } as Record<string, string>,
 };
 

@@ -1,6 +1,7 @@
 <!-- @component The buttons on an enlarged picture, live or recorded. It also lets the picture around it be zoomed. -->
 <script lang="ts">
   import IconButton from '../components/IconButton.svelte';
+  import Refusal from '../components/Refusal.svelte';
   import { api, ok, type Schemas } from '../lib/api';
   import { draft } from '../lib/case-draft.svelte';
   import { fleet } from '../lib/fleet.svelte';
@@ -46,7 +47,8 @@
 </script>
 
 <div class="picture-tools" {@attach zoomParent}>
-  {#if saving.error}<p role="alert">{saving.error.message}</p>{/if}
+  {#if saving.error?.outOfSight}<Refusal error={saving.error} />
+  {:else if saving.error}<p role="alert">{saving.error.message}</p>{/if}
   <IconButton icon="sound" label={t.timeline.sound} pressed={sound} onclick={() => (sound = !sound)} />
   <IconButton icon="search" label={t.player.zoom} onclick={() => zoom.step()} />
   {#if session.may('export', of.site)}<IconButton

@@ -1,11 +1,13 @@
 <!-- @component One camera at the playhead, in the best stream that is here. If the browser can't decode that:
   its other streams, then a conversion, and still pictures while the server can't convert it. -->
 <script lang="ts">
+  import OutOfSight from '../components/OutOfSight.svelte';
   import Time from '../components/Time.svelte';
   import { cameraUrl, sentence } from '../lib/api';
   import { isAtSite, isFramed, isOtherSource, isPlayable } from '../lib/bar';
   import { fetchAt, fetchMainStream, mayFetch } from '../lib/fetches.svelte';
   import { href } from '../lib/links';
+  import { momentOf, sight } from '../lib/sight.svelte';
   import { MINUTE, SECOND } from '../lib/time';
   import FetchOffer from '../player/FetchOffer.svelte';
   import PictureTools from '../player/PictureTools.svelte';
@@ -31,6 +33,9 @@
   const STAND_IN_PAUSE = 5 * MINUTE;
   const FETCHED_BEFORE = 10 * SECOND;
   const FETCHED_AFTER = 20 * SECOND;
+  /** A video begins at a keyframe, which may be this far from where the user's right begins. */
+  const KEYFRAME_WITHIN = MINUTE;
+  const FRAGMENT_MAX = 10 * SECOND;
   let player: RecordedPlayer | undefined;
   let shown = $state<PictureState>('loading');
   /** Streams that this browser can't decode. */
@@ -52,6 +57,10 @@
   );
   const h264 = $derived(stream && undecodable.includes(stream) ? 1 : undefined);
   const isRecorded = $derived(isPlayable(moment.state) || !!moment.standIn || !!moment.isMisdated);
+  const isForbidden = $derived(!!sight.limitOn(momentOf(camera, at)));
+  const isNearLimit = $derived(
+    !!sight.limitOn({ ...momentOf(camera, at), from: at - KEYFRAME_WITHIN, to: at + FRAGMENT_MAX }),
+  );
   const fetch = $derived(fetchAt(camera, at));
   // The hub learns of a segment that isn't sent live only when it ends.
   const canBeFetched = $derived(
@@ -66,22 +75,23 @@
 
   export function follow(speed: number): PictureState {
     // Asking would only be refused.
-    if ((moment.state === 'elsewhere' && !moment.standIn) || moment.state === 'locked') {
+    if (isForbidden || (moment.state === 'elsewhere' && !moment.standIn) || moment.state === 'locked') {
       player?.close();
       refusal = undefined;
+      stills &&= !isForbidden;
       return (shown = 'absent');
     }
     const ofStill = isRecorded ? (isOtherSource(moment.state) ? moment.state : 'site') : 'absent';
     if (player) player.isFilling = !!fetch && isRecorded;
     const ofVideo = player?.follow(at, speed, isRecorded || moment.state === 'unknown');
     refusal = isRecorded && (ofVideo === 'loading' || ofVideo === 'failed') ? player?.refusal : undefined;
-    stills = !ofVideo || (!!h264 && !!refusal);
+    stills = !ofVideo || (!!h264 && !!refusal) || (isNearLimit && isRecorded && ofVideo === 'absent');
     shown = ofVideo && !stills ? ofVideo : ofStill;
     if (isRecorded && stream && ofVideo === 'undecodable') {
       if (h264) isNeverConverted = true;
       else [undecodable, shown] = [[...undecodable, stream], 'loading'];
     }
-    if (isRecorded && ofVideo === 'absent' && stream === decodable && stream !== streams[0]) standInLacks = at;
+    if (isRecorded && shown === 'absent' && stream === decodable && stream !== streams[0]) standInLacks = at;
     return shown;
   }
 
@@ -128,7 +138,12 @@
     </span>{/if}
   {#if moment.isMisdated && !empty}<span class="mark misdated">{t.timeline.clock.corrected}</span>{/if}
   {#if stills && refusal}<p class="why">{t.timeline.notConverted} {sentence(refusal)}</p>{/if}
-  {#if empty}
+  {#if isForbidden}
+    <div class="none">
+      <b>{t.sight.title}</b>
+      {#if big}<OutOfSight footage={momentOf(camera, at)} />{/if}
+    </div>
+  {:else if empty}
     <div class="none">
       <b>{moment.state === 'missing' && !isRecorded ? t.timeline.notRecorded : t.live.noPicture}</b>
       {#if !refusal}<span>{isRecorded ? t.timeline.notLoaded : describe(moment)}</span>{/if}
@@ -136,8 +151,8 @@
       {#if big && !isRecorded}<button class="btn" onclick={onnearest}>{t.timeline.nearestRecording}</button>{/if}
     </div>
   {/if}
-  {#if big}<PictureTools of={camera} shown={frame} bind:sound />{/if}
-  {#if big && canBeFetched && mayFetch(camera)}
+  {#if big && !isForbidden}<PictureTools of={camera} shown={frame} bind:sound />{/if}
+  {#if big && !isForbidden && canBeFetched && mayFetch(camera)}
     <FetchOffer
       label={moment.standIn ? t.player.fetchFull : t.player.fetchMoment}
       title={t.player.fetchHint}

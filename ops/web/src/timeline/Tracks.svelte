@@ -5,6 +5,7 @@
   import { isFramed, isPlayable } from '../lib/bar';
   import { href } from '../lib/links';
   import { formatClock, formatInstant } from '../lib/time';
+  import { momentOf, sight } from '../lib/sight.svelte';
   import Still from '../player/Still.svelte';
   import { t } from '../texts';
   import type { Activity } from './activity.svelte';
@@ -137,7 +138,7 @@
     {const { mark, reach, isNarrow, at } = $derived(aim(camera, peek.at, REACH_PX.mouse))}
     {const moment = $derived(coverage.at(camera.camera, at))}
     <div class="peek" style:left="calc(var(--names) + {clamp(share(at) * width, 0, width - 110)}px)">
-      {#if isPlayable(moment.state) || moment.standIn}
+      {#if (isPlayable(moment.state) || moment.standIn) && !sight.limitOn(momentOf(camera, at))}
         <div class={['picture', { standby: isFramed(moment.state) }]}>
           {#key camera}<Still
               url={href(cameraUrl(camera.site, camera.camera, 'still'), { at, width: 320, other_streams: 1 })}

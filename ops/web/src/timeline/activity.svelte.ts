@@ -26,8 +26,8 @@ export class Activity {
   readonly marks = new RangeLoader((range) => this.#loadMarks(range));
 
   constructor(
-    private readonly site: string,
-    private readonly cameras: string[],
+    readonly site: string,
+    readonly cameras: string[],
     private readonly focus?: Focus,
   ) {}
 

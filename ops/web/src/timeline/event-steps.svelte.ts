@@ -1,5 +1,7 @@
 import { LEAD, type TypedEvent } from '../events/events';
 import { Task } from '../lib/resource.svelte';
+import { sight } from '../lib/sight.svelte';
+import { DAY } from '../lib/time';
 import { t } from '../texts';
 import type { Activity, Found } from './activity.svelte';
 import { stretchOf } from './marks';
@@ -68,7 +70,10 @@ export class EventSteps {
   }
 
   #explain({ elsewhere }: Found, direction: 1 | -1) {
-    const none = direction > 0 ? t.events.noLater : t.events.noEarlier;
+    const { site, cameras } = this.activity;
+    const ends = [this.timeline.at, this.timeline.at + direction * 31 * DAY];
+    const isLimited = sight.limitOn({ site, cameras, from: Math.min(...ends), to: Math.max(...ends) });
+    const none = isLimited ? t.sight.noOtherEvent : direction > 0 ? t.events.noLater : t.events.noEarlier;
     const text = elsewhere.length ? `${t.events.noneSeen} ${t.events.unseen(elsewhere.join('; '))}` : none;
     this.notice = { at: this.timeline.at, text };
   }

@@ -9,12 +9,13 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
+  import type { Footage } from '../../lib/sight';
   import { DAY, formatLength, HOUR, SECOND } from '../../lib/time';
   import { t } from '../../texts';
 
   interface Props {
-    /** What was selected in the Timeline. */
-    footage?: { site: string; cameras: string[]; from: number; to: number };
+    /** What was selected in the Timeline, or refused. */
+    footage?: Footage;
     onclose: () => void;
     ondone: () => unknown;
   }
@@ -30,7 +31,8 @@
     to: nowUs,
     ...footage,
   });
-  const terms = $state({ reason: '', export: false, lasts_s: LENGTHS[1][0] });
+  // svelte-ignore state_referenced_locally
+  const terms = $state({ reason: '', export: !!footage?.export, lasts_s: LENGTHS[1][0] });
   const invalid = $state({ from: false, to: false });
   const listed = new Resource(() => listCameras(draft.site));
   const zone = $derived(fleet.zone(draft.site));

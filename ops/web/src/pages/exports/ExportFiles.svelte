@@ -19,7 +19,10 @@
       job.streams.map((stream) => ({ camera: stream.split('/')[0] })),
   );
   const empty = $derived(
-    parts.filter(({ camera, clip }) => !job.files.some((file) => file.camera === camera && file.clip === clip)),
+    parts.filter(
+      ({ camera, clip }) =>
+        ![...job.files, ...(job.cut_copies ?? [])].some((file) => file.camera === camera && file.clip === clip),
+    ),
   );
   const titleOf = ({ camera, clip, stand_in }: Part) =>
     (clip == null ? '' : `${clip + 1}. `) + nameOf(camera) + (stand_in ? ` · ${t.player.lowerQuality(stand_in)}` : '');
@@ -95,6 +98,17 @@
             {@render download(name)}
           </tr>
         {/if}
+      {/each}
+      {#each job.cut_copies ?? [] as copy, index (index)}
+        <tr>
+          <td><b>{t.exports.cutCopy(titleOf(copy))}</b><small>{copy.file?.name}</small></td>
+          {#if copy.file}
+            <td class="soft">{t.exports.cutCopyText(formatRange(copy.from_us, copy.to_us, zone))}</td>
+            <td class="n">{formatBytes(copy.file.bytes)}</td>
+            {@render fingerprint(copy.file.sha256)}
+            {@render download(copy.file.name)}
+          {:else}<td class="bad" colspan="4">{t.exports.noCutCopy(copy.no_file ?? '')}</td>{/if}
+        </tr>
       {/each}
       {#each empty as part (part)}
         <tr>

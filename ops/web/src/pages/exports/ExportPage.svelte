@@ -71,7 +71,10 @@
           {#if job.state === 'done' && job.files.length}
             <a class="btn primary" href={fileUrl(job, 'all.zip')} download>
               <Icon name="download" />{t.exports.downloadAll(
-                formatBytes(job.files.reduce((sum, file) => sum + file.bytes + (file.viewing_copy?.bytes ?? 0), 0)),
+                formatBytes(
+                  job.files.reduce((sum, file) => sum + file.bytes + (file.viewing_copy?.bytes ?? 0), 0) +
+                    (job.cut_copies ?? []).reduce((sum, { file }) => sum + (file?.bytes ?? 0), 0),
+                ),
               )}
             </a>
           {/if}

@@ -54,6 +54,10 @@ export const exporting = {
   stopped: (why: string) => `Ends early: ${why}`,
   viewingCopy: (camera: string) => `${camera}: viewing copy`,
   viewingCopyText: 'Converted to H.264, so that every browser plays it. It is not evidence',
+  cutCopy: (camera: string) => `${camera}: cut copy`,
+  cutCopyText: (range: string) =>
+    `${range}. An original can only begin at a keyframe within the permitted time. This copy also has the pictures before that. It is converted, and has no sound`,
+  noCutCopy: (why: string) => `The start that an original lacks could not be copied: ${why}.`,
   noViewingCopy: (why: string) => `Some browsers can’t play it, and it has no viewing copy: ${why}.`,
   nothing: 'There is no footage of this time.',
   nothingSeen: 'The hub nodes that were up have no footage of this time.',

@@ -2,6 +2,7 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { cameraUrl, sentence } from '../../lib/api';
+  import { momentOf, sight } from '../../lib/sight.svelte';
   import { RecordedPlayer, type PictureState } from '../../player/recorded-player';
   import { t } from '../../texts';
 
@@ -49,6 +50,7 @@
   style:--ratio={videoHeight ? videoWidth / videoHeight : undefined}
 >
   <video hidden={isEmpty} muted playsinline aria-hidden="true" bind:videoWidth bind:videoHeight {@attach play}></video>
-  {#if isEmpty || refusal}<small>{refusal ? sentence(refusal) : t.common.noPicture}</small>{/if}
+  {#if sight.limitOn(momentOf({ site, camera }, at))}<small>{t.sight.title}</small>
+  {:else if isEmpty || refusal}<small>{refusal ? sentence(refusal) : t.common.noPicture}</small>{/if}
   {@render children()}
 </span>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import Choice from '../../components/Choice.svelte';
   import Form from '../../components/Form.svelte';
+  import OutOfSight from '../../components/OutOfSight.svelte';
   import Head from '../../components/Head.svelte';
   import { api, ok, type Schemas } from '../../lib/api';
   import { cameraNames } from '../../lib/camera-names.svelte';
@@ -95,6 +96,7 @@
         {/snippet}
       </MaskEditor>
       <Form label={texts.make} disabled={!masks.length} {submit}>
+        <OutOfSight footage={{ site, cameras: [camera], from, to, export: true }} />
         <Choice label={texts.mode} options={Object.entries(texts.modes)} bind:value={mode} />
         <label class="tick"><input type="checkbox" bind:checked={previews} />{texts.preview}</label>
         {#each masks as mask, index (index)}

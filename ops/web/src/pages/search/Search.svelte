@@ -2,6 +2,7 @@
 <script lang="ts">
   import Head from '../../components/Head.svelte';
   import Loaded from '../../components/Loaded.svelte';
+  import OutOfSight from '../../components/OutOfSight.svelte';
   import Pager from '../../components/Pager.svelte';
   import Refusal from '../../components/Refusal.svelte';
   import { isUndetectable, keyOf, listEvents, titleOf, type TypedEvent } from '../../events/events';
@@ -12,6 +13,7 @@
   import type { Query } from '../../lib/links';
   import { Resource } from '../../lib/resource.svelte';
   import { router } from '../../lib/router.svelte';
+  import { sight } from '../../lib/sight.svelte';
   import { DAY, formatRange } from '../../lib/time';
   import { watching } from '../../lib/watching.svelte';
   import { t } from '../../texts';
@@ -51,19 +53,32 @@
 
   $effect(() => watching.note(query.sites[0] ?? '', query.cameras.length === 1 ? query.cameras[0] : null));
 
+  /** The searched cameras of the first site at which the user may not see all of this period. */
+  function unseenWithin(from: number, to: number) {
+    const camerasOf = (site: string) => searched.filter((one) => one.site === site).map(({ camera }) => camera);
+    const places = sites.map((site) => ({ site, cameras: listed ? camerasOf(site) : query.cameras, from, to }));
+    return places.find((footage) => (!listed || footage.cameras.length) && sight.limitOn(footage));
+  }
+  const unseen = $derived(unseenWithin(query.fromUs, query.toUs));
+
   // A device may post any kind, and a detection may have been switched off since. So what the cameras have ever had counts too.
   const isEmpty = $derived(page.value?.events.length === 0);
   const ofKind = new Resource(() => {
     const [{ sites, cameras, kind }, toUs] = [query, clock.nowUs()];
     return isEmpty && kind ? listEvents({ sites, cameras, kind, fromUs: toUs - 365 * DAY, toUs, limit: 1 }) : undefined;
   });
-  const lacksKind = $derived(ofKind.value?.events.length === 0 && !ofKind.value.elsewhere.length);
+  const lacksKind = $derived(
+    ofKind.value?.events.length === 0 &&
+      !ofKind.value.elsewhere.length &&
+      !unseenWithin(clock.tickUs - 365 * DAY, clock.tickUs),
+  );
 
   const headline = $derived.by(() => {
     if (!page.value) return t.search.headline;
     const { events, next, elsewhere } = page.value;
     const thing = query.area ? t.search.visit : t.search.event;
     if (elsewhere.length) return t.search.foundSoFar(events.length, thing);
+    if (unseen && !next && !query.cursor) return t.sight.found(events.length, thing);
     if (lacksKind)
       return (isUndetectable(query.kind, searched) ? t.search.undetectable : t.search.unreported)(titleOf(query));
     if (query.cursor) return t.search.older(events.length, thing);
@@ -121,6 +136,7 @@
 
     <section class="stack" aria-label={t.search.results}>
       {#if query.fromUs < query.toUs}
+        {#if unseen}<OutOfSight footage={unseen} />{/if}
         <Loaded of={page}>
           {#snippet children({ events, next, elsewhere })}
             {#if elsewhere.length}
@@ -134,7 +150,7 @@
               <ul class="results">
                 {#each events as event (keyOf(event))}<Result {event} place={placeOf(event)} area={query.area} />{/each}
               </ul>
-            {:else if !elsewhere.length && !next && !query.cursor}<NoEvents
+            {:else if !unseen && !elsewhere.length && !next && !query.cursor}<NoEvents
                 cameras={searched}
                 lacksKind={lacksKind && query.kind !== 'motion'}
               />{/if}

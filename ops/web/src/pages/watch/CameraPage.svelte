@@ -2,10 +2,12 @@
   import Head from '../../components/Head.svelte';
   import Icon from '../../components/Icon.svelte';
   import Loaded from '../../components/Loaded.svelte';
+  import OutOfSight from '../../components/OutOfSight.svelte';
   import { listCameras } from '../../lib/api';
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
   import { Resource } from '../../lib/resource.svelte';
+  import { momentOf, sight } from '../../lib/sight.svelte';
   import { t } from '../../texts';
   import Multicast from './Multicast.svelte';
   import RtspAddresses from './RtspAddresses.svelte';
@@ -14,7 +16,10 @@
 
   const list = new Resource(() => listCameras(site), { everyMs: 10_000 });
   const info = $derived(list.value?.find((one) => one.camera === camera));
-  const isUnknown = $derived(list.value && !info);
+  // The list leaves out the cameras that a role lacks. For those, the time makes no difference.
+  const footage = $derived(momentOf({ site, camera }, 0));
+  const isForbidden = $derived(list.value && !info && sight.limitOn(footage)?.kind === 'camera');
+  const isUnknown = $derived(list.value && !info && !isForbidden);
 </script>
 
 <main id="main">
@@ -35,6 +40,6 @@
         <RtspAddresses camera={info} />
         <Multicast cameras={[info]} />
       </div>
-    {/if}
+    {:else if isForbidden}<OutOfSight {footage} />{/if}
   </Loaded>
 </main>
