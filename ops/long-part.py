@@ -13,7 +13,7 @@ import sys
 MINUTES = {
     r"(an_update_from_|a_planted_).*_in_every_scenario$|_with_random_seeds$": 7.0,
     r"_loses_nothing_in_every_scenario$": 18.0,
-    r"_in_every_scenario$|ten_minutes": 12.0,
+    r"_in_every_scenario$|ten_minutes| e2e::guide::walk::": 12.0,
     r"^holdfast-sim|a_thousand_tamperings|a_day_of_200_cameras|a_shop_on_a_thin_line": 5.0,
     r" e2e::long::(fleet|update|arm64|containers|real_footage)::|^holdfast-bench": 3.0,
     r" e2e::(camera_setup::churn|limits|datacenter|many_dead)::": 2.0,
@@ -25,6 +25,7 @@ NEEDS = {
     "1928378e": r"1928378e|e2e::long::(\w+_releases|store_sites)::|e2e::pruning::",
     "4acab18f": r"4acab18f|::cases_work_during_an_update|e2e::updates::carrying::",
     "d11159c3": r"d11159c3",
+    "634ffe54": r"634ffe54",
     "release": r" release::|e2e::long::(arm64|containers)::",
     "optimised": r"e2e::long::fleet::",
     "analytics": r"e2e::long::real_footage::",

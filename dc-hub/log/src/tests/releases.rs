@@ -107,8 +107,18 @@ fn what_a_release_since_1928378e_stored_is_written_in_the_same_way() {
 }
 
 #[test]
-fn the_log_of_d11159c3_gives_the_state_of_its_backup_and_is_written_in_the_same_way() {
-    let (release, folder) = ("d11159c3", tempfile::tempdir().unwrap());
+fn a_log_since_d11159c3_gives_the_state_of_its_backup_and_is_written_in_the_same_way() {
+    for release in ["d11159c3", "634ffe54", "634ffe54/chain"] {
+        assert_log_gives_backup(release);
+    }
+    for release in ["d11159c3", "634ffe54"] {
+        let snapshot = sample(release, "snapshot.json");
+        assert_eq!(json!(serde_json::from_str::<StoredSnapshot>(&snapshot).unwrap()), json_of(&snapshot));
+    }
+}
+
+fn assert_log_gives_backup(release: &str) {
+    let folder = tempfile::tempdir().unwrap();
     install(release, folder.path(), 1, false);
     let state = ReplacedLog::open(folder.path(), NodeId(2)).unwrap().unwrap().state().unwrap();
     let backup = sample(release, "backup.json");
@@ -117,13 +127,11 @@ fn the_log_of_d11159c3_gives_the_state_of_its_backup_and_is_written_in_the_same_
     for site in stored["state"]["sites"].as_object_mut().unwrap().values_mut() {
         site["spec"]["failback"]["Automatic"].as_object_mut().unwrap().remove("active_min").unwrap();
     }
-    assert_eq!(json!(state.for_backup()), stored["state"]);
-    assert_eq!(json!(LogBackup::from_json(&backup).unwrap()), stored);
+    assert_eq!(json!(state.for_backup()), stored["state"], "{release}");
+    assert_eq!(json!(LogBackup::from_json(&backup).unwrap()), stored, "{release}");
     for line in sample(release, "entries.jsonl").lines() {
         assert_eq!(json!(serde_json::from_str::<Entry>(line).unwrap()), json_of(line));
     }
-    let snapshot = sample(release, "snapshot.json");
-    assert_eq!(json!(serde_json::from_str::<StoredSnapshot>(&snapshot).unwrap()), json_of(&snapshot));
 }
 
 async fn three_nodes_go_on(release: &str) {

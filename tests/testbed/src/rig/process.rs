@@ -177,6 +177,8 @@ pub mod programs {
         Third,
         /// d11159c3
         Fourth,
+        /// 634ffe54
+        Fifth,
     }
 
     impl Release {
@@ -186,6 +188,7 @@ pub mod programs {
                 Self::Second => "1928378e",
                 Self::Third => "4acab18f",
                 Self::Fourth => "d11159c3",
+                Self::Fifth => "634ffe54",
             };
             built_by("ops/release-cache.sh", &[commit])
         }

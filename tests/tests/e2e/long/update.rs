@@ -49,6 +49,12 @@ fn nodes_and_sites_of_d11159c3_are_updated_one_at_a_time_under_load_without_losi
     update_from(Release::Fourth, 3).unwrap();
 }
 
+#[test]
+#[ignore = "long"]
+fn nodes_and_sites_of_634ffe54_are_updated_one_at_a_time_under_load_without_losing_a_frame() {
+    update_from(Release::Fifth, 3).unwrap();
+}
+
 /// Each site has `more_cameras` of 2 Mbit/s.
 fn update_from(release: Release, more_cameras: usize) -> anyhow::Result<()> {
     let mut dir = tempfile::Builder::new().prefix("holdfast-update-").tempdir()?;

@@ -11,7 +11,7 @@ pub(super) fn sha256(bytes: &[u8]) -> String {
 }
 
 /// The coded frames of an MP4 file, whatever boxes are around them.
-fn frames(mut mp4: &[u8]) -> Vec<u8> {
+pub(super) fn frames(mut mp4: &[u8]) -> Vec<u8> {
     let mut frames = Vec::new();
     while let Some(size) = mp4.first_chunk().map(|size| u32::from_be_bytes(*size) as usize)
         && let Some((whole, rest)) = mp4.split_at_checked(size).filter(|_| size >= 8)

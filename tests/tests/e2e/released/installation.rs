@@ -83,6 +83,13 @@ impl Installation {
         self
     }
 
+    /// Goes on with the installation of three nodes, whose first site encrypts.
+    pub(super) fn chain(mut self) -> Self {
+        self.folder = "chain";
+        self.expected = self.expected["chain"].take();
+        self
+    }
+
     pub(super) fn path(&self, relative: &str) -> PathBuf {
         self.dir.path().join(self.folder).join(relative)
     }
@@ -98,7 +105,7 @@ impl Installation {
     /// The program of a daemon, its configuration and its data.
     pub(super) fn files(daemon: &str) -> (&'static str, String, String) {
         match daemon {
-            HUB => ("dc-hub", "hub/hub.toml".to_owned(), "hub/vault".to_owned()),
+            node if node.starts_with(HUB) => ("dc-hub", format!("{node}/hub.toml"), format!("{node}/vault")),
             site => ("site-agent", format!("sites/{site}/site.toml"), format!("sites/{site}/archive")),
         }
     }
@@ -165,8 +172,12 @@ impl Installation {
     fn url(&self, daemon: &str) -> anyhow::Result<String> {
         let config = fs::read_to_string(self.path(&Self::files(daemon).1))?;
         let scheme = if config.contains("\ncertificate = \"https") { "https" } else { "http" };
-        let number = daemon.strip_prefix("shop-").unwrap_or("0");
-        Ok(format!("{scheme}://127.0.0.1:808{number}"))
+        let port = match daemon {
+            "hub-2" => "8092".to_owned(),
+            "hub-3" => "8093".to_owned(),
+            _ => format!("808{}", daemon.strip_prefix("shop-").unwrap_or("0")),
+        };
+        Ok(format!("{scheme}://127.0.0.1:{port}"))
     }
 
     /// `METHOD PATH [BODY]` with the daemon's token, or a `holdfast` command, of which the last line counts.

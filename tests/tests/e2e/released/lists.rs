@@ -7,7 +7,7 @@ use serde_json::Value;
 use testbed::rig::programs;
 
 use super::installation::{items, text};
-use super::{FIRST, FOURTH, SECOND, THIRD, blocks, frozen};
+use super::{FIFTH, FIRST, FOURTH, SECOND, THIRD, blocks, frozen};
 
 fn run(words: &[&str]) -> Output {
     let program = programs::sibling_binary(words[0]).expect("the program is built");
@@ -16,7 +16,7 @@ fn run(words: &[&str]) -> Output {
 
 /// The lines of all releases, each once.
 fn lines(name: &str) -> BTreeSet<String> {
-    [FIRST, SECOND, THIRD, FOURTH]
+    [FIRST, SECOND, THIRD, FOURTH, FIFTH]
         .map(|release| frozen(release, name))
         .concat()
         .lines()
@@ -101,7 +101,7 @@ fn the_description_of_the_api_has_only_gained() {
     let description = std::fs::read(checks::root().join("docs/reference/openapi.json")).unwrap();
     let api: Value = serde_json::from_slice(&description).unwrap();
     let mut gone = Vec::new();
-    let described = [SECOND, THIRD, FOURTH].map(|release| frozen(release, "description.txt")).concat();
+    let described = [SECOND, THIRD, FOURTH, FIFTH].map(|release| frozen(release, "description.txt")).concat();
     for (head, before) in blocks(&described) {
         let (method, path) = head.split_once(' ').unwrap();
         let operation = &api["paths"][path][method.to_lowercase()];

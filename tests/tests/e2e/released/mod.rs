@@ -2,6 +2,7 @@
 
 mod answers;
 mod behaviour;
+mod chain;
 mod data;
 mod installation;
 mod lists;
@@ -13,6 +14,7 @@ const FIRST: &str = "2be55a4";
 const SECOND: &str = "1928378e";
 const THIRD: &str = "4acab18f";
 const FOURTH: &str = "d11159c3";
+const FIFTH: &str = "634ffe54";
 
 fn frozen_file(release: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(release).join(name)
@@ -75,4 +77,19 @@ fn an_installation_of_d11159c3_opens_whole_and_answers_as_before() {
 #[test]
 fn a_store_of_d11159c3_is_read_by_its_hub_and_by_a_rebuilt_one() {
     store::is_read_whole(installation::Installation::unpack(FOURTH).unwrap()).unwrap();
+}
+
+#[test]
+fn an_installation_of_634ffe54_opens_whole_and_answers_as_before() {
+    opens_whole_and_answers_as_before(FIFTH).unwrap();
+}
+
+#[test]
+fn a_store_of_634ffe54_is_read_by_its_hub_and_by_a_rebuilt_one() {
+    store::is_read_whole(installation::Installation::unpack(FIFTH).unwrap()).unwrap();
+}
+
+#[test]
+fn encrypted_footage_roles_and_approvals_of_634ffe54_are_read_by_three_nodes() {
+    chain::is_read_whole(installation::Installation::unpack(FIFTH).unwrap()).unwrap();
 }
