@@ -197,7 +197,10 @@ impl Validator {
         self.secret_files.push(file.to_owned());
         let Ok(found) = file.metadata() else { return };
         let file = file.display();
-        let message = format!("other users can read {file}, which holds a secret; run `chmod 600 {file}`");
+        let message = format!(
+            "other users can read {file}, which holds a secret; run `chmod 600 {file}`, and make the daemon's user \
+             its owner (`holdfast` with the packages)"
+        );
         // Once per file, even if it contains several passwords.
         let known = self.warnings.iter().any(|warning| warning.message == message);
         if found.permissions().mode() & 0o044 != 0 && !known {
