@@ -87,6 +87,15 @@ impl MailServer {
         )
     }
 
+    pub fn address(&self) -> SocketAddrV4 {
+        self.address
+    }
+
+    /// The file with its certificate, which it has signed itself.
+    pub fn certificate(&self) -> PathBuf {
+        self.dir.join("certificate.pem")
+    }
+
     pub fn stop(&mut self) -> anyhow::Result<()> {
         self.process.take().context("the mail server is not running")?.kill()
     }

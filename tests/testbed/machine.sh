@@ -17,7 +17,8 @@ fi
 if [ "$1" = hardware ]; then
     ip link set lo up
     disk=$(mktemp -d)
-    mount -t tmpfs tmpfs "$disk"
+    # As large as a month of footage needs, or the status would say that it is too small. Only what is written takes memory.
+    mount -t tmpfs -o size=2T tmpfs "$disk"
     mkdir "$disk"/{changes,work,root}
     while :; do
         setpriv --pdeathsig KILL unshare --pid --fork --kill-child --cgroup --ipc --mount bash "$0" boot "$disk" || true

@@ -121,6 +121,28 @@ impl Network {
         other.ip(&format!("route add default via {address}"))
     }
 
+    /// Makes this network the router of a /24, into whose switch others can be [plugged](Self::plug).
+    pub fn add_switch(&self, address: &str) -> anyhow::Result<()> {
+        self.ip("link add switch up type bridge")?;
+        self.ip(&format!("address add {address}/24 dev switch"))?;
+        let line = self.inside(["sysctl", "net.ipv4.ip_forward=1"].map(String::from).into());
+        let output = Command::new(&line[0]).args(&line[1..]).output()?;
+        ensure!(output.status.success(), "sysctl: {}", String::from_utf8_lossy(&output.stderr));
+        Ok(())
+    }
+
+    /// Lays a cable from the switch at `address` to `other`, whose default route then leads here.
+    pub fn plug(&self, address: &str, other: &Self, other_address: &str) -> anyhow::Result<()> {
+        let port = format!("to{}", other.member);
+        self.ip(&format!(
+            "link add {port} up master switch type veth peer name uplink netns {}",
+            other.member
+        ))?;
+        other.ip(&format!("address add {other_address}/24 dev uplink"))?;
+        other.ip("link set uplink up")?;
+        other.ip(&format!("route add default via {address}"))
+    }
+
     /// For `setns`.
     pub fn namespace(&self) -> std::io::Result<std::fs::File> {
         std::fs::File::open(format!("/proc/{}/ns/net", self.member))
