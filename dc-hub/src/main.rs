@@ -60,6 +60,7 @@ fn restore(file: &Path, from: Option<&Path>, ignores_newer: bool) -> anyhow::Res
 
 #[tokio::main(flavor = "current_thread")]
 async fn rebuild(arguments: &RebuildArgs) -> anyhow::Result<bool> {
+    service::secret_memory::protect_command();
     // Nothing repeats a rebuild that has given up on a store with a quota.
     let rebuilding = store::patiently(std::time::Duration::MAX, dc_hub::node::rebuild::rebuild(arguments));
     match (rebuilding.await, arguments.json) {

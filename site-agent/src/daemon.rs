@@ -45,6 +45,7 @@ use crate::access_codes::{self, AccessCodes, SiteAuthenticator};
 use crate::cameras::CameraService;
 use crate::colocated::HostedSites;
 use crate::config::{DeviceToken, RunningConfig};
+use crate::footage_checks::FootageChecks;
 use crate::heartbeats::{DRILL_MAX, HeartbeatSender, SimulatedFailures};
 use crate::pairs::Pairs;
 use crate::recorded::{self, stream_info};
@@ -78,6 +79,7 @@ pub struct AgentApiSources {
     pub hosted: HostedSites,
     pub pairs: Arc<Pairs>,
     pub retention: Arc<retention::RetentionStatus>,
+    pub footage_checks: FootageChecks,
     /// Footage that retention must not delete.
     pub holds: Arc<retention::Holds>,
     /// The holds as received from the hub.
@@ -275,6 +277,7 @@ impl AgentApiSources {
             problems: Vec::new(),
             archive: ArchiveStatus {
                 storage,
+                outside_hours: self.footage_checks.outside_hours(),
                 ..serve::archive_status(&self.archive, &self.retention, &self.scrub)
             },
             holds: self.held.status(),
@@ -297,7 +300,7 @@ impl AgentApiSources {
             partner_key: self.pairs.key_text(),
             settings: self.cameras.settings_report(),
             waiting_keep_s: config.fleet.waiting_keep.map(|age| age.as_secs()),
-            encryption: self.cameras.encryption.status(),
+            encryption: self.cameras.encryption.status(&self.held.status().holds),
             forecast: forecast.losses(),
             workers: self.workers.list(),
         }
@@ -415,6 +418,14 @@ impl CameraInfoSource for AgentApiSources {
         paired.chain([(config.site.id.clone(), status)]).collect()
     }
 
+    fn missing_audit_records(&self, _: Option<&str>) -> Vec<api::audit::MissingRecords> {
+        Vec::from_iter(self.heartbeats.as_ref().map(|_| api::audit::MissingRecords {
+            machine: "the hub".to_owned(),
+            sites: Vec::new(),
+            why: "a site has only its own, so ask the hub".to_owned(),
+        }))
+    }
+
     fn partner_sites(&self) -> BTreeSet<SiteId> {
         self.pairs.copied_sites()
     }
@@ -433,6 +444,7 @@ impl CameraInfoSource for AgentApiSources {
             time_zone: outlook.time_zone,
             listener: Some(self.config.now().listener()),
             updates: None,
+            replaying_tokens: None,
             retention: None,
         });
         let delay_s = SiteFigures::delay_s(link.connected, link.since_us, link.live_lag_ms.p50);

@@ -17,6 +17,7 @@
 //! | [`daemon`] | status page, metrics, and shutdown |
 //! | [`reload`] | reloads the configuration while the agent runs |
 //! | [`encryption`] | decides whether new footage is encrypted, and asks the hub for keys |
+//! | [`footage_checks`] | compares the footage with its retention and its hours |
 //! | [`storage`] | opens the archive |
 //! | [`signing`] | gives it the keys that sign footage and exports |
 //! | [`startup`] | checks before the start, without changing anything |
@@ -33,6 +34,7 @@ pub mod colocated;
 pub mod config;
 pub mod daemon;
 pub mod encryption;
+pub mod footage_checks;
 pub mod gateway;
 pub mod heartbeats;
 pub mod hub_settings;

@@ -1,5 +1,7 @@
 //! `site-agent`: records a site's cameras and streams them to the hub.
 
+mod decrypt;
+
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -33,7 +35,7 @@ fn main() -> ExitCode {
         }
         Command::Recover(arguments) => recover(&arguments.config).map(|()| true),
         Command::Adopt { config, dir, disks, json } => take_over(&config.config, (&dir, &disks), json),
-        Command::Decrypt { dir, recovery_key_file, to, json } => decrypt(&dir, &recovery_key_file, &to, json),
+        Command::Decrypt(arguments) => decrypt::run(&arguments),
         Command::ConfirmClock(arguments) => confirm_clock(&arguments.config).map(|()| true),
         Command::GatewayKey { config, rotate } => gateway_key(&config.config, rotate).map(|()| true),
         Command::MotionModule => return motion::run(),
@@ -128,22 +130,6 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
         );
     }
     Ok(whole)
-}
-
-fn decrypt(dir: &Path, key_file: &Path, to: &Path, json: bool) -> anyhow::Result<bool> {
-    cli::init_logging();
-    let report =
-        archive::decrypt::decrypt(dir, enroll::recovery_key::RecoveryKey::read(key_file)?.hub_secret(), to)?;
-    if json {
-        println!("{}", serde_json::to_string(&report)?);
-        return Ok(report.ok);
-    }
-    report.bad.iter().for_each(|bad| println!("BAD   {bad}"));
-    if report.other_key > 0 {
-        println!("{} files are encrypted for another recovery key", report.other_key);
-    }
-    println!("wrote {} files to {}, which had {} already", report.files, to.display(), report.skipped);
-    Ok(report.ok)
 }
 
 fn confirm_clock(file: &Path) -> anyhow::Result<()> {

@@ -42,6 +42,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
 use crate::api::alert_test::{self, AlertTester};
 use crate::api::authority_file::{self, AuthoritySource};
+use crate::api::footage_checks::FootageChecks;
 use crate::api::node_status::NodeStatus;
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
@@ -150,7 +151,12 @@ pub(crate) async fn start(
     let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
     let fetches = fetch_requests::HubFetches::start(node, requests, sites, storage);
     let more = more.layer(axum::Extension(issuers.clone()));
-    let more = more.merge(encryption::http::routes().with_state(hub_keys));
+    let observer = hub.clone();
+    let encryption_api = encryption::http::EncryptionApi {
+        keys: hub_keys,
+        observe: Box::new(move |site| observer.observe(site)),
+    };
+    let more = more.merge(encryption::http::routes().with_state(Arc::new(encryption_api)));
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
     let more = more.merge(fetch_requests::http::routes().with_state(fetches.clone()));
@@ -168,6 +174,7 @@ pub(crate) async fn start(
         drills,
         forwarder,
         disks: disks.clone(),
+        footage_checks: FootageChecks::start(node, &hub, &disks),
         hub: hub.clone(),
         certificates,
         public_certificate: public_certificate.clone(),

@@ -36,13 +36,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{NodeReport, NodeState, SiteLink};
-use cluster::cameras::RecordingSnapshot;
+use cluster::cameras::{RecordingSnapshot, RecordingView};
 use cluster::peers::HubPeers;
 use cluster::relay::Relay;
 use cluster::sites::SiteState;
 use custody::keepers::Keepers;
 use decide::control::ControlState;
 use decide::{CameraId, NodeId};
+use fleet::encryption::ObservedSite;
 use service::workers::{Worker, Workers};
 use takeover::quorum::Quorum;
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
@@ -144,6 +145,14 @@ impl HubView {
     /// A site's link, wherever it leads. Unlike [`Self::links`], this doesn't get slower with the number of sites.
     pub(crate) fn link(&self, site: &SiteId) -> Option<SiteLink> {
         self.moment(SiteReports::new()).link(site, self.downlink.sites.heard_of(site))
+    }
+
+    /// A site's link, and who records its cameras.
+    pub(crate) fn observe(&self, site: &SiteId) -> Option<ObservedSite> {
+        let moment = self.moment(SiteReports::new());
+        let link = moment.link(site, self.downlink.sites.heard_of(site))?;
+        let view = RecordingView { me: self.relay.me(), snapshot: &moment.snapshot, state: &moment.state };
+        Some(ObservedSite { recording: view.site(site, Some(&link)), link })
     }
 
     /// Whether a node reports, follows the control log and stores footage. One whose disk hangs may still be connected.

@@ -7,14 +7,17 @@ use anyhow::ensure;
 use api::Outcome;
 use api::encryption::{
     ConfirmAddresses, EncryptingSite, EncryptingSites, HubKeyHolders, NewHubKey, RecorderAddress,
+    RecordingThere,
 };
 use enroll::recovery_key::RecoveryKey;
+use service::secret_memory::protect_command;
 use ureq::http::Method;
 
 use super::account::with_message;
 use super::common::CommonArgs;
 use super::store::keys::{save_key, saved_key};
 use super::table::{Table, cell};
+use super::time::Clock;
 use crate::client::clean;
 
 #[derive(clap::Subcommand, Clone, Debug)]
@@ -62,6 +65,7 @@ impl EncryptionCommand {
         match self {
             Self::Key { recovery_key_file, json } => key(recovery_key_file, *json),
             Self::Init { recovery_key_file, common } => common.run(|hub| {
+                protect_command();
                 let new = NewHubKey { key: RecoveryKey::read(recovery_key_file)?.hub_secret().into() };
                 hub.call(Method::POST, "/encryption/init", Some(&new)).map(with_message::<HubKeyHolders>)
             }),
@@ -84,6 +88,7 @@ impl EncryptionCommand {
 }
 
 fn key(file: &Path, json: bool) -> anyhow::Result<bool> {
+    protect_command();
     if saved_key(file)?.is_none() {
         save_key(&RecoveryKey::random(), file)?;
     }
@@ -143,14 +148,56 @@ fn table(sites: &[EncryptingSite]) -> String {
         Some(at) if at.shared => format!("{} (shared)", at.address),
         Some(at) => at.address.clone(),
     };
-    let (mut table, mut notes) = (Table::with_heading(&["SITE", "CONFIRMED AT", "WAITS AT"]), String::new());
+    let clock = Clock::system();
+    let mut table = Table::with_heading(&["SITE", "CONFIRMED AT", "WAITS AT", "RECORDS FROM THERE"]);
+    let mut notes = String::new();
     for one in sites {
-        table
-            .row([&one.site, &address(&one.confirmed), &address(&one.waiting)].map(|text| cell(clean(text))));
+        let records = match (&one.waiting, &one.recording_there) {
+            (None, _) => "-".to_owned(),
+            (Some(_), None) => "not known".to_owned(),
+            (Some(_), Some(there)) => recording(there, &clock),
+        };
+        let texts = [&one.site, &address(&one.confirmed), &address(&one.waiting), &records];
+        table.row(texts.map(|text| cell(clean(text))));
+        if one.old_key {
+            notes +=
+                &format!("! {} still encrypts for a recovery key that was replaced.\n", clean(&one.site));
+        }
         if let Some(partner) = &one.plain_at {
             notes +=
                 &format!("! {} doesn't encrypt, and has a copy of {}.\n", clean(partner), clean(&one.site));
         }
     }
     table.render(super::colours()) + &notes
+}
+
+fn recording(there: &RecordingThere, clock: &Clock) -> String {
+    let cameras = api::status::human::count(there.cameras, "camera");
+    let recorded = match there.since_us {
+        Some(since) => format!("{} of {cameras}, since {}", there.recorded, clock.minute(since)),
+        None if there.paused == there.cameras => format!("0 of {cameras}"),
+        None => format!("NONE of {cameras}"),
+    };
+    match there.paused {
+        0 => recorded,
+        paused => format!("{recorded} ({paused} outside the hours of recording)"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::UnixMicros;
+
+    use super::*;
+
+    #[test]
+    fn a_recorder_without_its_cameras_stands_out_from_a_shop_that_is_closed() {
+        let hour = |hour: i64| UnixMicros(hour * 3_600_000_000);
+        let shown = |recorded, paused, since_us| {
+            recording(&RecordingThere { cameras: 8, recorded, paused, since_us }, &Clock::utc(hour(9)))
+        };
+        assert_eq!(shown(8, 0, Some(hour(4))), "8 of 8 cameras, since 04:00 UTC");
+        assert_eq!(shown(0, 0, None), "NONE of 8 cameras");
+        assert_eq!(shown(0, 8, None), "0 of 8 cameras (8 outside the hours of recording)");
+    }
 }

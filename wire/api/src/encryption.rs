@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use wire::UnixMicros;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct EncryptingSites {
@@ -18,6 +19,26 @@ pub struct EncryptingSite {
     pub waiting: Option<RecorderAddress>,
     /// Its partner, if that keeps a plain copy.
     pub plain_at: Option<String>,
+    /// What its recorder records at the address at which it waits. Null unless it is connected from there, and from nowhere else.
+    #[serde(default)]
+    pub recording_there: Option<RecordingThere>,
+    /// It says that it still encrypts for a recovery key that was replaced.
+    #[serde(default)]
+    pub old_key: bool,
+}
+
+/// A recorder that was carried away doesn't reach its cameras.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RecordingThere {
+    /// All cameras of the site.
+    pub cameras: usize,
+    /// Those that it records itself. Another device at a camera's address doesn't count.
+    pub recorded: usize,
+    /// Those that are outside their hours of recording.
+    pub paused: usize,
+    /// Since when it has been recording one of them over its present connection. Null if it records none.
+    #[schema(value_type = Option<i64>)]
+    pub since_us: Option<UnixMicros>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

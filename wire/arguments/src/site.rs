@@ -65,19 +65,7 @@ pub enum Command {
         json: bool,
     },
     /// Copy the footage of an encrypted disk as plain MP4 files, with the recovery key
-    Decrypt {
-        /// The archive's folder, or that of an additional disk; it is only read
-        dir: PathBuf,
-        /// The file with the recovery key
-        #[arg(long, value_name = "FILE")]
-        recovery_key_file: PathBuf,
-        /// The folder for the copies
-        #[arg(long, value_name = "DIR")]
-        to: PathBuf,
-        /// Print JSON instead of text
-        #[arg(long)]
-        json: bool,
-    },
+    Decrypt(DecryptArgs),
     /// Confirm that this machine's clock is right after it jumped; age-based deletion then resumes
     ConfirmClock(ConfigFile),
     /// Print the recorder's public key, which the site's gateways need in order to trust it
@@ -100,4 +88,31 @@ pub struct ConfigFile {
     /// The configuration file
     #[arg(long, default_value = "/etc/holdfast/site.toml")]
     pub config: PathBuf,
+}
+
+#[derive(clap::Args)]
+pub struct DecryptArgs {
+    /// The archive's folder, or that of an additional disk; it is only read
+    pub dir: PathBuf,
+    /// The file with the recovery key
+    #[arg(long, value_name = "FILE")]
+    pub recovery_key_file: PathBuf,
+    /// The folder for the copies
+    #[arg(long, value_name = "DIR")]
+    pub to: PathBuf,
+    /// Copy only this camera, or only its stream CAMERA/STREAM; repeat for more
+    #[arg(long = "camera", value_name = "CAMERA")]
+    pub cameras: Vec<String>,
+    /// Copy only the files that end after this time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    pub from: Option<String>,
+    /// Copy only the files that begin before this time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    pub until: Option<String>,
+    /// Name the copies SITE/CAMERA/STREAM/TIME…, with the time in UTC, instead of as in the archive
+    #[arg(long)]
+    pub dated_names: bool,
+    /// Print JSON instead of text
+    #[arg(long)]
+    pub json: bool,
 }

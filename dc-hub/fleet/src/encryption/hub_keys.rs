@@ -90,11 +90,16 @@ impl HubKeys {
     }
 
     fn use_key(&self, key: HubSecret) {
+        service::secret_memory::forbid_core_dumps();
         self.held.send_if_modified(|held| held.insert(key.fingerprint().to_string(), key).is_none());
     }
 
     pub(super) fn has(&self, fingerprint: &RecoveryFingerprint) -> bool {
         self.held.borrow().contains_key(&fingerprint.to_string())
+    }
+
+    pub(super) fn all(&self) -> Vec<HubSecret> {
+        self.held.borrow().values().cloned().collect()
     }
 
     pub fn count(&self) -> usize {

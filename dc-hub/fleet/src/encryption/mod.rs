@@ -2,7 +2,10 @@
 
 pub mod http;
 mod hub_keys;
+mod observed;
 mod release;
+mod stamp;
 
 pub use hub_keys::{HubKeys, hold_key};
+pub use observed::ObservedSite;
 pub use release::{KeyRelease, Recorder};

@@ -20,6 +20,7 @@ use wire::transport::SiteCertificate;
 use wire::{SiteId, clock};
 
 use super::hub_keys::HubKeys;
+use super::stamp::PassHolder;
 use crate::provisioning::call;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
@@ -47,12 +48,19 @@ pub struct Recorder {
     address: String,
     /// Known once it has asked for keys.
     whereabouts: Mutex<Option<Whereabouts>>,
+    /// It has asked for footage in this session, and wasn't admitted.
+    was_refused: watch::Sender<bool>,
 }
 
 impl Recorder {
     /// `from` is where the handshake came from. A later address of the connection could be forged with one packet.
     pub fn new(certificate: SiteCertificate, from: SocketAddr) -> Self {
-        Self { certificate, address: network(from), whereabouts: Mutex::default() }
+        Self {
+            certificate,
+            address: network(from),
+            whereabouts: Mutex::default(),
+            was_refused: watch::Sender::default(),
+        }
     }
 
     /// A machine that says nothing is judged by its address alone.
@@ -79,7 +87,7 @@ pub(super) fn is_trusted(state: &ControlState, site: &SiteId, certificate: wire:
 }
 
 /// A machine with IPv6 changes the second half of its address by itself.
-fn network(address: SocketAddr) -> String {
+pub(super) fn network(address: SocketAddr) -> String {
     match address.ip().to_canonical() {
         IpAddr::V4(address) => address.to_string(),
         IpAddr::V6(address) => format!("{}/64", Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
@@ -110,8 +118,11 @@ impl KeyRelease {
     pub fn obstacle_to_footage(&self, recorder: &Recorder) -> Option<String> {
         let state = self.keys.node.log.state();
         let is_guarded = state.encryption().sites.contains_key(&recorder.certificate.site);
-        (is_guarded && !recorder.is_admitted(&state, || self.locate(recorder, None)))
-            .then(|| recorder.confirmation())
+        if !is_guarded || recorder.is_admitted(&state, || self.locate(recorder, None)) {
+            return None;
+        }
+        recorder.was_refused.send_if_modified(|was| !std::mem::replace(was, true));
+        Some(recorder.confirmation())
     }
 
     /// Never returns: replication goes on whatever fails here.
@@ -133,6 +144,7 @@ impl KeyRelease {
     async fn exchange(&self, recorder: &Recorder, connection: &Connection) -> Result<()> {
         let (site, mut request) = (&recorder.certificate.site, None::<KeyRequest>);
         let (mut records, mut configs) = (self.record.subscribe(), self.keys.node.config.changes());
+        let mut refusals = recorder.was_refused.subscribe();
         loop {
             let (known, count) = (records.borrow().sites.get(site).cloned(), self.keys.count());
             let mut offer =
@@ -154,6 +166,7 @@ impl KeyRelease {
                 () = change => {}
                 () = self.keys.until_more_than(count), if request.is_some() => {}
                 Ok(()) = configs.changed(), if request.is_some() => {}
+                Ok(()) = refusals.changed(), if request.is_some() => {}
                 () = tokio::time::sleep(RETRY_INTERVAL), if has_failed => {}
             }
         }
@@ -189,8 +202,15 @@ impl KeyRelease {
         let is_admitted = |state: &ControlState| recorder.is_admitted(state, || at.clone());
         let has_key = request.sealed_to.as_ref().map_or(named.is_some(), |own| self.keys.has(own));
         offer.fingerprint = named;
+        let state = log.state();
+        let confirmed = state.encryption().sites.get(site).and_then(|known| known.confirmed.as_ref());
+        let holder = confirmed
+            .filter(|_| is_trusted(&state, site, at.certificate))
+            .map(|confirmed| PassHolder { site, at: &at, confirmed });
+        let hub_keys = self.keys.all();
+        let is_recognised = holder.as_ref().is_some_and(|one| one.is_recognised(request.stamp, &hub_keys));
         // A node that is cut off may not know of a revocation.
-        if is_admitted(&log.state())
+        if is_admitted(&state)
             && (request.sealed_keys.is_empty() || is_admitted(&*sharing::current(log).await?))
         {
             let (keys, sealed, machine) = (self.keys.clone(), request.sealed_keys.clone(), site.clone());
@@ -203,7 +223,10 @@ impl KeyRelease {
             }
             offer.obstacle = (offer.keys.len() < request.sealed_keys.len())
                 .then(|| "some keys are of another recovery key or site".to_owned());
-        } else {
+            offer.stamp =
+                holder.filter(|_| !is_recognised).zip(hub_keys.first()).map(|(one, key)| one.stamp(key));
+        } else if !is_recognised || !request.sealed_keys.is_empty() || *recorder.was_refused.borrow() {
+            // A recorder that shows its pass and asks for nothing needs nobody's attention, wherever it is.
             offer.obstacle = Some(format!("the hub requires {}", recorder.confirmation()));
         }
         if !has_key {

@@ -23,6 +23,11 @@ pub(super) fn describe(site: &AgentStatus, view: &View<'_>) -> String {
     if let Some(fingerprint) = site.encryption.as_ref().and_then(|encryption| encryption.fingerprint.as_ref())
     {
         head.row([cell("encrypts"), cell(format!("for the recovery key {fingerprint:.16}…"))]);
+        if let Some(bytes) =
+            site.encryption.as_ref().and_then(|one| one.plain_bytes).filter(|bytes| *bytes > 0)
+        {
+            head.row([cell(""), cell(format!("about {} from before that is plain", human::bytes(bytes)))]);
+        }
     }
     head.add_stopped_row(site.archive.stopped.as_deref());
     match &site.hub {

@@ -35,6 +35,7 @@ pub struct UnlockArgs {
 impl InitArgs {
     /// The key is on the disk before the hub depends on it, and isn't written if the hub would refuse it.
     pub(super) fn run(&self) -> anyhow::Result<bool> {
+        service::secret_memory::protect_command();
         self.common.run(|hub| {
             let (file, shown) = (&self.recovery_key_file, self.recovery_key_file.display());
             let saved = saved_key(file)?;
@@ -83,6 +84,7 @@ pub(super) fn rotate(common: &CommonArgs) -> anyhow::Result<bool> {
 
 impl UnlockArgs {
     pub(super) fn run(&self) -> anyhow::Result<bool> {
+        service::secret_memory::protect_command();
         self.common.run(|hub| {
             let unlock = StoreUnlock { recovery_key: RecoveryKey::read(&self.recovery_key_file)?.reveal() };
             let done = hub.call::<Answer>(Method::POST, "/store/unlock", Some(&unlock))?;

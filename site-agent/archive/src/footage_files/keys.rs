@@ -218,6 +218,18 @@ impl FootageKeys {
         )
     }
 
+    /// Whether `is_meant` accepts the camera and the period of some plain footage of this site. Periods include their gaps.
+    pub fn has_plain(
+        &self,
+        site: &SiteId,
+        is_meant: impl Fn(&str, (UnixMicros, UnixMicros)) -> bool,
+    ) -> bool {
+        let state = self.state.lock();
+        let mut plain =
+            state.stretches.iter().flatten().filter(|one| one.head.is_none() && one.site == *site);
+        plain.any(|one| is_meant(one.ledger.stream.camera(), one.period))
+    }
+
     /// An estimate.
     pub fn locked_bytes(&self) -> u64 {
         self.state.lock().locked().map(|one| one.bytes).sum()

@@ -1,19 +1,24 @@
 //! An archive whose keys are gone.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use wire::footage_key::HubSecret;
 use wire::proto::entry::Kind;
-use wire::{SegmentNumber, Seq};
+use wire::{SegmentNumber, Seq, UnixMicros};
 
 use super::fixtures::{append, check, ledger, open_ledger, segment, site};
 use super::{Archive, ArchiveError, import, layout, recover, segment_files};
 use crate::compare::{self, FileCheckResult};
-use crate::decrypt::decrypt;
+use crate::decrypt::{self, CopiedPeriod, DecryptReport, Names, Selection};
 
 fn hub(digits: &str) -> HubSecret {
     HubSecret::try_from(digits.repeat(32)).unwrap()
+}
+
+fn decrypt(dir: &Path, hub: HubSecret, to: &Path) -> anyhow::Result<DecryptReport> {
+    decrypt::decrypt(dir, hub, to, &Selection::default(), Names::AsInArchive)
 }
 
 fn record(archive: &Archive, number: u64) {
@@ -85,6 +90,12 @@ fn the_survey_finds_what_is_plain_and_which_keys_unlock_the_rest() {
     let (keys, reader) = (archive.footage_keys(), archive.reader(&ledger(1), &entry).unwrap());
     assert!((0..8).filter(|seq| keys.is_locked(&ledger(1), Seq(*seq))).eq(2..8));
     assert_eq!((keys.wanted().len(), keys.plain_bytes()), (2, Some(archive.stored_bytes().div_ceil(4))));
+    let is_plain_at = |at_s: i64| {
+        keys.has_plain(&site(), |camera, (from, to)| {
+            camera == "till-1" && (from.0..to.0).contains(&(at_s * 1_000_000))
+        })
+    };
+    assert!(is_plain_at(12) && !is_plain_at(22));
     assert!(matches!(reader.part(1), Err(ArchiveError::NoKey)));
     keys.unlock(keys.wanted().iter().map(|sealed| hub("11").open(sealed).unwrap().0).collect());
     assert_eq!(
@@ -120,12 +131,49 @@ fn an_import_encrypts_plain_files_and_takes_locked_ones_and_the_recovery_key_ope
         decrypt(&new, hub("11"), &new.join("copy")).is_err() && decrypt(&new, hub("11"), &plain).unwrap().ok
     );
     for number in 0..8 {
-        let copy =
-            fs::read(layout::segment_path(&plain, &site(), &ledger(1), SegmentNumber(number))).unwrap();
-        assert!(copy == segment(&ledger(1), number).0.concat());
+        let copy = layout::segment_path(&plain, &site(), &ledger(1), SegmentNumber(number));
+        assert!(fs::read(&copy).unwrap() == segment(&ledger(1), number).0.concat());
+        assert_eq!(fs::metadata(&copy).unwrap().mtime().unsigned_abs(), 10 * number);
     }
     let again = decrypt(&old, hub("11"), &plain).unwrap();
     assert_eq!((again.skipped, again.files, again.bad.len()), (8, 1, 1));
+}
+
+#[test]
+fn a_camera_and_a_period_choose_the_files_that_are_decrypted_and_names_can_have_their_times() {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = dir.path().join("disk");
+    drop(after_power_cut(&disk));
+    let other = wire::LedgerId { stream: "door/main".parse().unwrap(), ..ledger(2) };
+    let door = layout::segment_path(&disk, &site(), &other, SegmentNumber(1));
+    fs::create_dir_all(door.parent().unwrap()).unwrap();
+    fs::write(&door, segment(&other, 1).0.concat()).unwrap();
+    let copy = |camera: &str, from_s: i64, until_s: i64| {
+        let to = tempfile::tempdir().unwrap();
+        let selection = Selection {
+            cameras: camera.split_whitespace().map(str::to_owned).collect(),
+            from: Some(UnixMicros(from_s * 1_000_000)),
+            until: Some(UnixMicros(until_s * 1_000_000)),
+        };
+        let report = decrypt::decrypt(&disk, hub("11"), to.path(), &selection, Names::Dated)?;
+        let files = layout::list_files(to.path())?;
+        let names = files.iter().map(|file| file.strip_prefix(&to).unwrap().to_str().unwrap());
+        anyhow::Ok((Vec::from_iter(names.map(|name| name.split('_').next().unwrap().to_owned())), report))
+    };
+
+    let (names, report) = copy("till-1", 12, 30).unwrap();
+    assert_eq!(names, ["shop-1/till-1/main/1970-01-01T00-00-10Z", "shop-1/till-1/main/1970-01-01T00-00-20Z"]);
+    let end = UnixMicros(segment(&ledger(1), 2).1.end_us);
+    assert_eq!(report.streams["till-1/main"], CopiedPeriod { from_us: UnixMicros(10_000_000), to_us: end });
+    assert_eq!(copy("door/main", 0, 100).unwrap().0, ["shop-1/door/main/1970-01-01T00-00-10Z"]);
+    assert_eq!(copy("", 11, 12).unwrap().1.files, 2);
+    assert_eq!(copy("", 81, 100).unwrap().1.files, 1, "the last seconds before the power cut");
+    assert!(copy("", 200, 300).unwrap_err().to_string().contains("no footage of that period"));
+    let unknown = copy("till-1 till", 0, 100).unwrap_err().to_string();
+    assert!(unknown.ends_with("no footage of `till`. Its streams are: door/main, till-1/main"), "{unknown}");
+
+    fs::write(&door, "damaged").unwrap();
+    assert_eq!([copy("door", 0, 100), copy("till-1", 0, 1)].map(|done| done.unwrap().1.undated), [1, 0]);
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use media::read::{Header, fragment_info};
+use wire::proto::FragmentBox;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 use super::{Result, layout};
@@ -93,15 +94,19 @@ pub fn oldest_files(
 
 /// When the first frame arrived.
 fn start_of(path: &Path) -> Option<UnixMicros> {
+    first_fragment(path).map(|first| UnixMicros(first.first_arrival_us))
+}
+
+/// What a file's first fragment says about itself.
+pub(crate) fn first_fragment(path: &Path) -> Option<FragmentBox> {
     let file = DiskFile::open(path).ok()?;
     if let Some(encrypted) = EncryptedSegment::read(&file).ok()? {
-        return Some(UnixMicros(encrypted.info(&file, 1)?.first_arrival_us));
+        return encrypted.info(&file, 1);
     }
     let length = file.length().ok()?.min(BEGINNING_BYTES);
     let bytes = file.read_at(0, length).ok()?;
     let header = Header::parse(&bytes).ok()?;
-    let first = fragment_info(bytes.get(header.data.len()..)?).ok()?;
-    Some(UnixMicros(first.first_arrival_us))
+    fragment_info(bytes.get(header.data.len()..)?).ok()
 }
 
 /// The end of a file's last complete fragment. Of a plain file, only the metadata is read.

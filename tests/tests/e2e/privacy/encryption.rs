@@ -83,6 +83,19 @@ fn has_problem(at: &Daemon, kind: &str, words: &str) -> anyhow::Result<()> {
     })
 }
 
+/// The kinds of the problems that concern encryption.
+fn encryption_problems(at: &Daemon) -> anyhow::Result<Vec<&'static str>> {
+    let problems = at.get("/status")?["problems"].take();
+    let all =
+        ["not_encrypting", "plain_footage", "footage_locked", "keys_withheld", "encrypting_for_old_key"];
+    // Swap space depends on the machine that runs the tests.
+    let is_it =
+        |one: &Value, kind: &str| one["kind"] == kind && !one["summary"].to_string().contains("swapped");
+    Ok(Vec::from_iter(
+        all.into_iter().filter(|kind| problems.as_array().into_iter().flatten().any(|one| is_it(one, kind))),
+    ))
+}
+
 fn frames_in(file: &Path, site: &Site) -> anyhow::Result<usize> {
     let image = fs::read(file)?;
     let written = Vec::from_iter(image.chunks(4096).filter(|block| **block != [0; 4096])).concat();
@@ -233,6 +246,81 @@ fn steal(rig: &Rig) -> anyhow::Result<()> {
 }
 
 #[test]
+fn a_new_address_with_the_pass_is_no_problem_but_a_replaced_key_and_a_withheld_repair_are() {
+    play(&shops(1), &QUICK, |scene| {
+        let rig = &scene.rig;
+        let hub = &rig.hubs[0];
+        let shop = &rig.sites[0];
+        rig.start_encrypted()?;
+        let first = record(shop)?;
+        scene.await_acked(0, first)?;
+        // Its new pass is not the one that was confirmed.
+        shop.reboot()?;
+        plays(shop, shop, first)?;
+        wait_until("the hub stamps the pass", PATIENCE, || Ok(shop.archive.join("pass-stamp").exists()))?;
+        keys_stay_in_memory(shop)?;
+
+        shop.kill()?;
+        let moved = wall();
+        let address = carry_away(shop)?;
+        shop.start()?;
+        eventually("the list says that it records from there", PATIENCE, || {
+            let listed = hub.get("/encryption")?["sites"][0].take();
+            let there = &listed["recording_there"];
+            ensure!(listed["waiting"]["address"] == address && there["recorded"] == 1, "{listed}");
+            ensure!(there["since_us"].as_i64() >= Some(moved.0), "{listed}");
+            Ok(())
+        })?;
+
+        let file = scene.file("new-recovery-key");
+        let key = enroll::recovery_key::RecoveryKey::random();
+        key.save(&file)?;
+        let old = shop.get("/status")?["encryption"]["fingerprint"].take();
+        let new = key.hub_secret().fingerprint().to_string();
+        let replace = |at: &Daemon| {
+            at.change(|text| text.replace(old.as_str().unwrap_or_default(), &new))
+                .and_then(|()| at.signal("USR1"))
+        };
+        replace(hub)?;
+        let init = format!("encryption init --recovery-key-file {}", file.display());
+        eventually("the hub has the new key", PATIENCE, || hub.holdfast(&init))?;
+        has_problem(hub, "encrypting_for_old_key", &new)?;
+        // So the hub has answered the recorder at its new address.
+        for at in [hub, &shop.agent] {
+            ensure!(encryption_problems(at)? == ["encrypting_for_old_key"]);
+        }
+        ensure!(hub.get("/encryption")?["sites"][0]["old_key"] == true);
+        replace(shop)?;
+        wait_until("nothing is left to do", PATIENCE, || Ok(encryption_problems(hub)?.is_empty()))?;
+
+        let oldest = list_files(&shop.archive.join("media"))?
+            .into_iter()
+            .min_by_key(|file| fs::metadata(file).and_then(|found| found.modified()).ok());
+        fs::write(oldest.context("no footage")?, "damaged")?;
+        scrub(&shop.client()?, PATIENCE)?;
+        has_problem(hub, "keys_withheld", &address)?;
+        hub.confirm_addresses(1)?;
+        wait_until("the confirmation ends it", PATIENCE, || Ok(encryption_problems(hub)?.is_empty()))
+            .map(drop)
+    });
+}
+
+fn keys_stay_in_memory(site: &Site) -> anyhow::Result<()> {
+    let process = site.process_id()?;
+    let read = |name: &str| fs::read_to_string(format!("/proc/{process}/{name}"));
+    ensure!(read("coredump_filter")?.trim() == "00000000");
+    let mappings = read("smaps")?;
+    let is_locked = |name: &str| {
+        let mut lines = mappings.split(name).nth(1).unwrap_or_default().lines();
+        lines.find(|line| line.starts_with("VmFlags:")).is_some_and(|flags| flags.contains(" lo "))
+    };
+    ensure!(is_locked("footage-keys-"), "the file with the keys can be swapped");
+    // Not every machine that runs the tests lets a process lock all its memory.
+    ensure!(site.get("/status")?["encryption"]["memory_is_locked"] == is_locked("[heap]"));
+    Ok(())
+}
+
+#[test]
 fn the_fleet_turns_it_on_after_a_trial_but_not_off_and_cases_are_encrypted_too() {
     play(&shops(1), &QUICK, |scene| {
         let (rig, hub, shop) = (&scene.rig, &scene.rig.hubs[0], &scene.rig.sites[0]);
@@ -262,6 +350,16 @@ fn the_fleet_turns_it_on_after_a_trial_but_not_off_and_cases_are_encrypted_too()
         has_problem(shop, "not_encrypting", "trial")?;
         ensure!(shop.archive.join("lock").is_file());
         installer(State::Installed)?;
+        eventually("plain footage that is ageing out is no problem", PATIENCE, || {
+            let status = shop.get("/status")?;
+            let problems = encryption_problems(shop)?;
+            ensure!(
+                status["encryption"]["plain_bytes"].as_u64() > Some(0) && problems.is_empty(),
+                "{problems:?}"
+            );
+            Ok(())
+        })?;
+        hub.holdfast("hold shop-1 --from -1h --to now --until +1d --reason theft")?;
         has_problem(hub, "plain_footage", "from before encryption began")?;
 
         let revision = shop.get("/status")?["settings"]["revision"].take();
@@ -355,6 +453,18 @@ fn with_the_hub_wiped_the_recovery_key_reads_the_disk_and_a_new_hub_takes_the_ba
             .arg(recovery_key_file(rig.dir()));
         ensure!(decrypt.status()?.success() && frames_below(&copy, shop)? > 0);
         ensure!(holdfast_tests::play::decoded_frames(&list_files(&copy)?[0].to_string_lossy())? > 0);
+
+        let [from, until] = [unsent.0, unsent.1].map(api::period::rfc3339);
+        let all = list_files(&copy)?.len();
+        decrypt.args(["--camera", "office", "--from", &from, "--until", &until, "--dated-names", "--json"]);
+        let report: Value = serde_json::from_slice(&decrypt.output()?.stdout)?;
+        let copied = &report["streams"]["office/main"];
+        ensure!(
+            copied["from_us"].as_i64() <= Some(unsent.0.0) && copied["to_us"].as_i64() >= Some(unsent.1.0),
+            "{report}"
+        );
+        let dated = list_files(&copy.join("shop-1/office/main"))?;
+        ensure!(report["files"] == dated.len() && list_files(&copy)?.len() == all + dated.len(), "{report}");
 
         hub.start().and_then(|()| shop.start())?;
         has_problem(hub, "footage_locked", "holdfast encryption init")?;
