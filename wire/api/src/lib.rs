@@ -25,7 +25,7 @@ pub mod live;
 pub mod names;
 mod outcome;
 pub mod pairs;
-mod period;
+pub mod period;
 pub mod report;
 pub mod retention;
 pub mod review;

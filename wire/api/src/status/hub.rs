@@ -48,6 +48,9 @@ pub struct HubStatus {
     pub control_log: ControlLogHealth,
     #[serde(skip)]
     pub alerts: HubAlerts,
+    /// Only problems are made from it, since few callers may know of a request.
+    #[serde(skip)]
+    pub approvals: super::ApprovalStatus,
     /// All nodes, this one too. Empty without a role for all sites.
     #[serde(default)]
     pub nodes: Vec<HubNode>,
@@ -323,6 +326,9 @@ pub struct SiteOutlook {
     /// Likewise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<super::AppliedRetention>,
+    /// Only a hub says it, and not for a site or a keeper of 0.5.0 or earlier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaying_tokens: Option<super::ReplayingTokens>,
 }
 
 /// Where a site serves its API and web interface.

@@ -4,7 +4,9 @@
 
 mod agent;
 mod alerting;
+mod approvals;
 mod archive;
+mod assessment;
 mod backlog;
 mod card;
 mod deletion;
@@ -44,6 +46,7 @@ use wire::UnixMicros;
 
 pub use agent::*;
 pub use alerting::*;
+pub use approvals::{ApprovalStatus, ReplayingTokens, WaitingRequest};
 pub use archive::*;
 pub use backlog::*;
 pub use card::*;

@@ -92,6 +92,9 @@ impl ProblemKind {
             | Self::DeletionWaits
             | Self::WaitNotInForce
             | Self::DefaultNotInForce
+            | Self::NoApprover
+            | Self::ApprovalWaits
+            | Self::WatchTokenUnlimited
             | Self::RestoreNotReviewed
             | Self::CaseSingleCopy
             | Self::CaseMissing => Origin::Hub,

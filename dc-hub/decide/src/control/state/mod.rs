@@ -194,6 +194,9 @@ pub struct SiteRecord {
     /// Released holds that still bind, as they were before, while their release [waits](super::waits).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub spared_holds: BTreeMap<HoldId, Hold>,
+    /// The footage that requests for approval keep. They bind like holds, but no list shows them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub request_holds: BTreeMap<HoldId, super::hold::HoldSpec>,
     /// The log index of the last change of its holds.
     #[serde(default)]
     pub holds_revision: u64,

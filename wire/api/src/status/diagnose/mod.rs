@@ -1,6 +1,7 @@
 //! Derives problems from a status.
 
 mod alerting;
+mod approvals;
 mod cases;
 mod causes;
 mod daemon;
@@ -53,6 +54,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
             .push(Problem::new(Kind::RestoreNotReviewed, &id, what, &review.cause).since(review.since_us));
     }
     problems.extend(deletions::all(hub, now));
+    problems.extend(approvals::all(hub));
     problems.extend(cases::all(&hub.nodes));
     problems.extend(protection(hub));
     problems.extend(hub.limits.iter().filter_map(super::LimitUse::problem));
