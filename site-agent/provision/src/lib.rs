@@ -8,6 +8,7 @@ pub mod password;
 mod plan;
 mod provisioner;
 pub mod settings;
+pub mod succession;
 pub mod views;
 
 pub use described::described_settings;

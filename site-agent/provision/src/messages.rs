@@ -84,7 +84,13 @@ pub struct KeyOffer {
     pub keys: Vec<SiteKey>,
     /// Why the site gets no keys, or not all.
     pub obstacle: Option<String>,
+    /// Set if the recorder is admitted and its request has no valid stamp.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stamp: Option<PassStamp>,
 }
+
+/// The hub's proof that it has admitted the recorder with a certain pass. It is worthless without that pass.
+pub type PassStamp = [u8; 32];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyRequest {
@@ -94,6 +100,9 @@ pub struct KeyRequest {
     pub sealed_to: Option<RecoveryFingerprint>,
     /// Those that it can't open.
     pub sealed_keys: Vec<Vec<u8>>,
+    /// The last one that it was given. A node of 0.5.0 leaves it out of [`KeyOffer::known`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stamp: Option<PassStamp>,
 }
 
 /// All members are from one state of the control log.
@@ -110,6 +119,9 @@ pub struct SettingsOffer {
     /// for the sites of 0.4.0 and earlier, which don't read this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unpermitted: Option<SiteKeep>,
+    /// Whether what the hub doesn't permit yet is only a retention. A hub of 0.5.0 doesn't say.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_only_retention_unpermitted: bool,
 }
 
 impl SettingsOffer {
@@ -119,6 +131,11 @@ impl SettingsOffer {
         let mut offer = self.clone();
         self.unpermitted.iter().for_each(|keep| keep.set_in(&mut offer.settings));
         offer
+    }
+
+    /// Whether narrower hours may still be cancelled at the hub.
+    pub fn may_hours_wait(&self) -> bool {
+        self.unpermitted.is_some() && !self.is_only_retention_unpermitted
     }
 
     /// Whether the limits may apply that `report` calls due. The log takes a report only with a majority and from a site in

@@ -177,7 +177,7 @@ impl CameraService {
         let restore = move |catalog: &mut Catalog| {
             (catalog.cameras, catalog.history, catalog.last_from_hub) = (cameras, history, last_from_hub);
         };
-        self.report(self.store.update(restore).await)
+        self.report(self.store.restore(restore).await)
     }
 
     async fn apply_from_hub(self, change: CatalogChange) -> Response {
@@ -194,14 +194,14 @@ impl CameraService {
             catalog.last_from_hub = Some(change.id);
             catalog.record(change, trial)
         };
-        self.report(self.store.update(record).await.map(|revision| log(&revision)))
+        self.report(self.store.revise(record).await.map(|revision| log(&revision)))
     }
 
     async fn apply_here(self, change: CatalogChange) -> Result<Revision, ApiError> {
         let _changing = self.changing.lock().await;
         self.store.catalog().check(&change.edits).map_err(rejection_error)?;
         self.test(&change).await.map_err(rejection_error)?;
-        let saved = self.store.update(|catalog| catalog.record(change, Ok(()))).await;
+        let saved = self.store.revise(|catalog| catalog.record(change, Ok(()))).await;
         saved
             .inspect(log)
             .map_err(|why| ApiError::new(ErrorKind::Refused, format!("{why}. Nothing was changed")))

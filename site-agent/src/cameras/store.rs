@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-use catalog::{CAMERAS_MAX, CameraSettings, Catalog, Rejection};
+use catalog::{CAMERAS_MAX, CameraSettings, Catalog, Rejection, Revision};
 use parking_lot::Mutex;
 use provision::messages::SettingsOffer;
 use provision::password;
@@ -129,10 +129,27 @@ impl CameraStore {
         self.catalog.subscribe()
     }
 
-    /// The change takes effect once it is on disk.
-    pub(super) async fn update<T: Send + 'static>(
+    /// Makes the catalog's next revision with `change`. It takes effect once it is on disk.
+    pub(super) async fn revise(
+        self: &Arc<Self>,
+        change: impl FnOnce(&mut Catalog) -> Revision + Send + 'static,
+    ) -> Result<Revision, SaveError> {
+        self.update(change, HubSettings::follow_cameras).await
+    }
+
+    /// Takes the hub's copy of a lost catalog, whose cameras are therefore not new.
+    pub(super) async fn restore(
+        self: &Arc<Self>,
+        change: impl FnOnce(&mut Catalog) + Send + 'static,
+    ) -> Result<(), SaveError> {
+        self.update(change, |_, _| {}).await
+    }
+
+    /// Calls `prepare` when the changed catalog is on disk, before it takes effect.
+    async fn update<T: Send + 'static>(
         self: &Arc<Self>,
         change: impl FnOnce(&mut Catalog) -> T + Send + 'static,
+        prepare: fn(&HubSettings, &Catalog),
     ) -> Result<T, SaveError> {
         // A change may have values that the version before can't read. The hub sends it again.
         if service::trial::is_running() {
@@ -144,6 +161,7 @@ impl CameraStore {
             let mut stored = SavedCatalog { secret: store.secret, catalog: store.catalog() };
             let result = change(&mut stored.catalog);
             store.file.save(&stored)?;
+            prepare(&store.settings, &stored.catalog);
             store.activate(&from_file, stored.catalog);
             Ok(result)
         };

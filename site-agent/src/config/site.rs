@@ -8,6 +8,7 @@ use archive::disks::DiskConfig;
 use archive::live::LiveSegments;
 use archive::retention::plan::{self, DeletionRules, RetentionPolicy, UnackedPolicy, Watermarks};
 use archive::scrub::plan::ScrubRules;
+use catalog::keep::age_at_site;
 use jiff::tz::TimeZone;
 use modules::{Module, ModuleHost};
 use recorder::recording::camera::{FailedLoginLimit, LoginLimiter};
@@ -278,8 +279,9 @@ impl SiteConfig {
     /// The retention rules, without holds.
     pub fn retention(&self) -> DeletionRules {
         let fleet = &self.fleet;
+        let floor = Duration::from_secs_f64(fleet.keep_days_min * DAY_S);
         let layered = |file: RetentionPolicy, hub: &RetentionPolicy| RetentionPolicy {
-            age_max: file.age_max.or(hub.age_max),
+            age_max: age_at_site(file.age_max, hub.age_max, floor),
             bytes_max: file.bytes_max.or(hub.bytes_max),
         };
         let key = |id: &String| plan::CameraKey { site: self.site.id.clone(), id: id.clone() };
@@ -293,11 +295,7 @@ impl SiteConfig {
             policy: layered(self.archive.keep, &fleet.keep),
             cameras: special.clone().map(|id| (key(id), policy(id))).collect(),
             // Under the file's own limits, recording has precedence over existing footage.
-            spared_for: Duration::from_secs_f64(if is_size_from_hub {
-                fleet.keep_days_min * DAY_S
-            } else {
-                0.0
-            }),
+            spared_for: if is_size_from_hub { floor } else { Duration::ZERO },
             unspared: special.filter(|id| self.stated_keep(id).bytes_max.is_some()).map(key).collect(),
             marks: Some(self.archive.marks),
             unacked: self.archive.unacked,
@@ -307,7 +305,7 @@ impl SiteConfig {
             owed: Default::default(),
             partner_copies: Default::default(),
             pruning: None,
-            copies_spared_for: Duration::from_secs_f64(fleet.keep_days_min * DAY_S),
+            copies_spared_for: floor,
         }
     }
 }

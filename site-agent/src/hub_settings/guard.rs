@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use catalog::settings::{Decimal, FootageSettings, SiteSettings, SiteTier};
 use catalog::{CAMERAS_MAX, SiteHours};
+use provision::succession::{RecentCameras, Succession};
 use serde::{Deserialize, Serialize};
 use wire::ReplicationMode;
 use wire::permit::DeletionPermit;
@@ -111,8 +112,31 @@ impl Guard {
         }
     }
 
-    /// Ends the wait of narrower hours.
-    pub(super) fn apply_hours(&mut self) {
+    /// Ends the wait of narrower hours if no camera loses by them.
+    pub(super) fn apply_harmless_hours(&mut self, cameras: &RecentCameras) {
+        let Some((wanted, _)) = &self.waiting_hours else { return };
+        let loses = |camera: &&str| self.hours.records_more_of(Some(camera), wanted);
+        if cameras.with_hours_to_lose().is_some_and(|cameras| !cameras.iter().any(loses)) {
+            self.apply_hours();
+        }
+    }
+
+    /// Follows a change of the catalog that has `added` these cameras. A new one gets the waiting hours at once. One that takes
+    /// the place of another gets that one's hours, so that its own have to wait. Call [`Self::take`] afterwards.
+    pub(super) fn follow_cameras(&mut self, added: &[&str], cameras: &RecentCameras) {
+        if let Some((wanted, _)) = &self.waiting_hours {
+            for camera in added.iter().filter(|camera| cameras.is_new(camera)) {
+                self.hours.narrow(Some(camera), wanted);
+            }
+        }
+        for Succession { earlier, later } in cameras.successions() {
+            if self.hours.pass_on(earlier, later) {
+                self.waiting_hours = None;
+            }
+        }
+    }
+
+    fn apply_hours(&mut self) {
         if let Some((wanted, _)) = self.waiting_hours.take() {
             self.hours = wanted;
         }

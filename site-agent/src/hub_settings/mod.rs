@@ -22,6 +22,7 @@ use catalog::settings::SettingsReport;
 use catalog::settings_check::EXCEPTIONS_MAX;
 use parking_lot::Mutex;
 use provision::messages::SettingsOffer;
+use provision::succession::RecentCameras;
 use service::state_file::StateFile;
 use tokio::sync::watch;
 use wire::{StreamId, UnixMicros, clock};
@@ -114,9 +115,9 @@ impl HubSettings {
         (saved.revision, saved.settings, saved.ran) =
             (Some(offer.revision), offer.settings.clone(), self.ran());
         saved.settle(fleet, saved.ran);
-        // A machine that never had a camera of the hub loses nothing by its hours, unless it replaces one for which they still wait.
-        if cameras.revision() == 0 && offer.unpermitted.is_none() {
-            saved.guard.apply_hours();
+        // The hub may know of cameras that this machine doesn't, such as those of the machine that it replaces.
+        if !offer.may_hours_wait() {
+            saved.guard.apply_harmless_hours(&RecentCameras::of(cameras, clock::wall()));
         }
         if let Some(permit) = permit {
             saved.guard.advance(saved.ran, fleet.shorten_after, permit);
@@ -130,6 +131,19 @@ impl HubSettings {
         *self.saved.lock() = saved;
         tracing::info!(revision = offer.revision, "saved new settings from the hub");
         Ok(true)
+    }
+
+    /// Gives their hours to the cameras that the catalog's latest revision adds or moves, for the next [`Self::apply`]. Blocks.
+    pub(crate) fn follow_cameras(&self, cameras: &Catalog) {
+        let Some(latest) = cameras.history.back().filter(|latest| latest.rejection.is_none()) else { return };
+        let added = latest.change.edits.iter().filter(|edit| edit.before.is_none());
+        let added = Vec::from_iter(added.map(|edit| edit.camera.as_str()));
+        let before = self.saved.lock().clone();
+        let mut saved = before.clone();
+        saved.guard.follow_cameras(&added, &RecentCameras::of(cameras, clock::wall()));
+        if saved != before {
+            self.keep(saved);
+        }
     }
 
     /// Adds the hub's settings to `config`, which has only the file's. Returns what to [`Self::publish`] once it is in force. Blocks.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use archive::retention::plan::RetentionPolicy;
+use catalog::keep::age_at_site;
 use catalog::settings::{Decimal, ExceptionReason, FootageSettings, SiteSettings};
 use sender::storage::DAY_S;
 use wire::UnixMicros;
@@ -28,8 +29,8 @@ pub(super) fn layer(
     time: RunningTime,
     found: &mut Exceptions,
 ) {
-    let floor = config.fleet.keep_days_min;
-    let age = |days: Decimal| Duration::from_secs_f64(f64::from(days).max(floor) * DAY_S);
+    let floor = Duration::from_secs_f64(config.fleet.keep_days_min * DAY_S);
+    let age = |days: Decimal| Duration::from_secs_f64(f64::from(days) * DAY_S);
     let policy = |guard: &FootageGuard| RetentionPolicy {
         age_max: guard.days.applied.map(age),
         bytes_max: guard.gb.applied.map(|gb| (f64::from(gb) * GB) as u64),
@@ -37,7 +38,7 @@ pub(super) fn layer(
     config.fleet.keep = policy(&guard.others);
     config.fleet.camera_keep = guard.cameras.iter().map(|(id, guard)| (id.clone(), policy(guard))).collect();
     let waiting = guard.cameras.values().chain([&guard.others]).filter_map(|footage| footage.days.waiting);
-    config.fleet.waiting_keep = waiting.map(|shorter| age(shorter.wanted)).min();
+    config.fleet.waiting_keep = age_at_site(None, waiting.map(|shorter| age(shorter.wanted)).min(), floor);
     for measure in [Measure::Days, Measure::Gb] {
         let explainer = Explainer { settings, guard, config, time, measure };
         explainer.explain(None, found);

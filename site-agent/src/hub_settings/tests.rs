@@ -1,3 +1,5 @@
+mod hours;
+
 use archive::retention::plan::CameraKey;
 use catalog::settings::ExceptionReason::{self, BelowFloor, Delayed, InFile, Invalid, Locked};
 use recorder::settings::Tier;
@@ -29,6 +31,7 @@ impl Site {
             known: None,
             inherited: None,
             unpermitted: None,
+            is_only_retention_unpermitted: false,
         };
         self.take(&offer)
     }
@@ -38,7 +41,14 @@ impl Site {
         let known = self.settings.apply(&mut self.file.clone());
         self.settings.publish(known.clone());
         let Saved { revision, settings, .. } = self.settings.saved.lock().clone();
-        SettingsOffer { revision: revision.unwrap(), settings, known, inherited: None, unpermitted: None }
+        SettingsOffer {
+            revision: revision.unwrap(),
+            settings,
+            known,
+            inherited: None,
+            unpermitted: None,
+            is_only_retention_unpermitted: false,
+        }
     }
 
     fn take(&self, offer: &SettingsOffer) -> bool {
@@ -148,7 +158,14 @@ fn a_shorter_retention_that_is_due_applies_only_with_the_hubs_permit() {
     let asked = serde_json::from_value(json!({ "footage": { "keep_days_max": 10 } })).unwrap();
     let unpermitted = Some(catalog::keep::SiteKeep::of(&asked));
     let settings = Default::default();
-    let waiting = SettingsOffer { revision: 1, settings, known: None, inherited: None, unpermitted };
+    let waiting = SettingsOffer {
+        revision: 1,
+        settings,
+        known: None,
+        inherited: None,
+        unpermitted,
+        is_only_retention_unpermitted: false,
+    };
     assert!(site.take(&waiting));
     let of_lagging_node = site.current_offer();
     assert!(site.run_for(30 * DAY));
@@ -211,6 +228,7 @@ fn only_a_machine_without_settings_inherits_locks() {
         known: None,
         inherited,
         unpermitted: None,
+        is_only_retention_unpermitted: false,
     };
     let new = Site::new("");
     new.take(&offer);
@@ -273,6 +291,7 @@ fn an_earlier_revision_is_taken_only_from_a_log_that_knows_the_later_one() {
         known,
         inherited: None,
         unpermitted: None,
+        is_only_retention_unpermitted: false,
     };
     assert!(site.take(&restored));
 }
@@ -455,28 +474,4 @@ fn the_hub_subscribes_to_the_events_of_cameras_with_an_onvif_address() {
     let config = site.running(&[("onvif_events", InFile)]);
     let subscribed: Vec<_> = config.cameras.iter().map(|camera| camera.onvif_events).collect();
     assert_eq!(subscribed, [true, false, false, false]);
-}
-
-#[test]
-fn hours_wait_only_where_a_camera_of_the_hub_may_lose_by_them() {
-    let waits = |cameras: &Catalog, hub_waits: bool| {
-        let site = Site::new("");
-        let settings = json!({ "time_zone": "UTC", "footage": { "hours": "Mon" } });
-        let offer = SettingsOffer {
-            revision: 1,
-            settings: serde_json::from_value(settings).unwrap(),
-            known: None,
-            inherited: None,
-            unpermitted: hub_waits.then(Default::default),
-        };
-        site.settings.take(&offer, &site.file.fleet, cameras).unwrap();
-        let report = site.settings.apply(&mut site.file.clone()).unwrap();
-        report.exceptions.iter().any(|one| one.reason == Delayed)
-    };
-    let mut emptied = Catalog::default();
-    let change = json!({ "id": 1, "by": "eve", "at": 0, "force": true, "edits": [] });
-    emptied.record(serde_json::from_value(change).unwrap(), Ok(()));
-    assert!(!waits(&Catalog::default(), false));
-    assert!(waits(&Catalog::default(), true), "a replacement must not get what the hub still holds back");
-    assert!(waits(&emptied, false), "removing all cameras must not lift the wait");
 }

@@ -51,9 +51,35 @@ impl SiteHours {
         !other.is_unstated() && self.narrowed_by(other).next().is_some()
     }
 
-    fn narrowed_by<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = Option<&'a str>> {
+    /// The cameras of which `other` records less. `None` stands for those that state no hours.
+    pub fn narrowed_by<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = Option<&'a str>> {
         let cameras = self.cameras.keys().chain(other.cameras.keys()).map(|id| Some(id.as_str()));
         cameras.chain([None]).filter(|camera| self.records_more_of(*camera, other))
+    }
+
+    /// Gives `camera` the hours that it has in `other`, if those record less. The hours of all other cameras stay.
+    pub fn narrow(&mut self, camera: Option<&str>, other: &Self) {
+        if !self.records_more_of(camera, other) {
+            return;
+        }
+        if Self::default().narrowed_by(self).next().is_none() {
+            self.zone.clone_from(&other.zone);
+        }
+        let hours = other.of_camera(camera).to_owned();
+        match camera {
+            Some(id) => self.cameras.insert(id.to_owned(), hours),
+            None => self.others.replace(hours),
+        };
+    }
+
+    /// Gives the camera `later` the hours of `earlier`, if those have a time that its own lack. Returns whether they have.
+    pub fn pass_on(&mut self, earlier: &str, later: &str) -> bool {
+        let [of_earlier, of_later] = [earlier, later].map(|id| Hours::read(self.of_camera(Some(id))).ok());
+        let is_less = of_earlier.zip(of_later).is_some_and(|(earlier, later)| !later.includes(&earlier));
+        if is_less {
+            self.cameras.insert(later.to_owned(), self.of_camera(Some(earlier)).to_owned());
+        }
+        is_less
     }
 
     /// States these hours in `settings`, wherever `present` records less.

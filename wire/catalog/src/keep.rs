@@ -1,6 +1,7 @@
 //! The part of a site's settings that deletes footage.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +39,17 @@ impl Keep {
     fn each<const N: usize>(all: [Self; N], rule: impl Fn([Option<Decimal>; N]) -> Option<Decimal>) -> Self {
         Self { days: rule(all.map(|keep| keep.days)), gb: rule(all.map(|keep| keep.gb)) }
     }
+}
+
+/// The age at which a site deletes a camera's footage, given what its own file and the hub state. `None` is no limit.
+///
+/// The site deletes by this, and the hub's previews and forecasts use it with the file's limit and the `floor` that the site has reported.
+pub fn age_at_site(
+    in_file: Option<Duration>,
+    from_hub: Option<Duration>,
+    floor: Duration,
+) -> Option<Duration> {
+    in_file.or(from_hub.map(|age| age.max(floor)))
 }
 
 /// `None` is no limit.

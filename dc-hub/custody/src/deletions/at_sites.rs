@@ -11,7 +11,9 @@ use decide::control::earlier_at_sites::EarlierAtSites;
 use decide::control::waits::Wait;
 use wire::UnixMicros;
 
-use crate::retention::at_sites::{Knowledge, NAMED_MAX, blind_spot, delayed_settings, named, retention};
+use crate::retention::at_sites::{
+    Knowledge, NAMED_MAX, blind_spot, delayed_settings, named, retention_in_force,
+};
 use crate::retention::preview::SiteChange;
 
 fn sites_of(wait: &Wait) -> impl Iterator<Item = &SiteId> {
@@ -58,8 +60,8 @@ pub(super) fn shortenings(
         let after = later.fold(SiteKeep::of(&asked.site), |kept, later| kept.widened_by(&later.keep));
         let change = SiteChange {
             site: site.clone(),
-            before: retention(site, &after.widened_by(&earlier.keep), ahead),
-            after: retention(site, &after, ahead),
+            before: retention_in_force(known, site, &after.widened_by(&earlier.keep), ahead),
+            after: retention_in_force(known, site, &after, ahead),
             holds: state.holds_lasting(site, Some(lasting)),
         };
         if earlier.keeps_more_at_partner(asked) {

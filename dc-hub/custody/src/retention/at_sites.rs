@@ -21,8 +21,6 @@ const IN_TRANSIT_BYTES_MAX: u64 = 256 << 20;
 /// The number of sites that one sentence names.
 pub(crate) const NAMED_MAX: usize = 10;
 
-pub const FEWER_HOURS: &str = "these sites will no longer record at some times";
-
 /// What the hub knows about the sites' footage.
 pub struct Knowledge<'a> {
     pub state: &'a ControlState,
@@ -108,12 +106,35 @@ pub fn last_due(
     waits.running().filter(|(_, wait)| is_meant(wait)).map(|(_, wait)| waits.due(wait, now)).max()
 }
 
-/// The limits on ages are shorter by `ahead`.
-pub fn retention(site: &SiteId, keep: &SiteKeep, ahead: Duration) -> SiteRetention {
+/// What the site will make of the hub's limits, as far as it has reported its own file. The limits on ages are shorter by `ahead`.
+pub fn retention_in_force(
+    known: &Knowledge,
+    site: &SiteId,
+    keep: &SiteKeep,
+    ahead: Duration,
+) -> SiteRetention {
+    let applied = known.links.get(site).and_then(|link| link.outlook.retention.as_ref());
+    let mut limits = asked_retention(site, keep);
+    let in_file = applied.iter().flat_map(|applied| &applied.limits).filter(|limit| limit.in_file);
+    for camera in in_file.filter_map(|limit| CameraId::new(format!("{site}/{}", limit.camera.as_ref()?)).ok())
+    {
+        limits.cameras.entry(camera).or_insert(limits.other_cameras);
+    }
+    let named = limits.cameras.iter_mut().map(|(camera, limit)| (Some(camera.local()), limit));
+    for (camera, limit) in named.chain([(None, &mut limits.other_cameras)]) {
+        let age =
+            applied.map_or(limit.age_max, |applied| applied.age_with(site.as_str(), camera, limit.age_max));
+        limit.age_max = age.map(|age| age.saturating_sub(ahead));
+    }
+    limits
+}
+
+/// The limits that the hub asks of a site.
+pub(super) fn asked_retention(site: &SiteId, keep: &SiteKeep) -> SiteRetention {
     let limits = |Keep { days, gb }| {
         let (days, gb) = (days.map(f64::from), gb.map(f64::from));
         NodeRetention {
-            age_max: days.map(|days| Duration::from_secs_f64(days * 86_400.0).saturating_sub(ahead)),
+            age_max: days.map(|days| Duration::from_secs_f64(days * 86_400.0)),
             age_min: Duration::ZERO,
             bytes_max: gb.map(|gb| (gb * 1e9) as u64),
         }

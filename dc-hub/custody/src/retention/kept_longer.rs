@@ -12,7 +12,7 @@ use decide::control::SiteRecord;
 use decide::control::retention::SiteRetention;
 use decide::{CameraId, SiteId};
 
-use super::at_sites::{Knowledge, retention};
+use super::at_sites::{Knowledge, asked_retention};
 
 const DAY_S: f64 = 86_400.0;
 
@@ -71,7 +71,7 @@ fn of_site(
     let keep =
         state.fleet().site_settings(site).map(|(_, settings)| SiteKeep::of(settings)).unwrap_or_default();
     let (at_site, at_hub) =
-        (retention(site, &keep, Duration::ZERO), state.retention_rules().of_site(site, known.configured));
+        (asked_retention(site, &keep), state.retention_rules().of_site(site, known.configured));
     let kept_at_hub = state.kept_retention(site, known.configured, ..);
     let applied = known.links.get(site).and_then(|link| link.outlook.retention.as_ref());
     let named = applied

@@ -70,6 +70,7 @@ fn of_fleet_command(command: &FleetCommand) -> LogFormat {
     let networks =
         part.sites.iter().flat_map(|site| &site.camera_networks).map(|_| LogFormat::FLEET_NETWORKS);
     let history = part.history_bytes_max.map(|_| LogFormat::SHORT_HISTORY);
+    let has_unrecorded = part.sites.iter().any(|site| !site.cameras.unrecorded.is_empty());
     let default_rule = part.default_rule.map(|_| LogFormat::INHERITED_RETENTION);
     settings
         .map(of_settings)
@@ -77,6 +78,7 @@ fn of_fleet_command(command: &FleetCommand) -> LogFormat {
         .chain(networks)
         .chain(history)
         .chain(default_rule)
+        .chain(has_unrecorded.then_some(LogFormat::NEW_CAMERAS))
         .max()
         .unwrap_or(LogFormat::FLEET)
 }
@@ -125,6 +127,7 @@ fn of_cameras<'a>(cameras: impl Iterator<Item = &'a CameraSettings>) -> LogForma
 fn of_account_command(command: &AccountCommand) -> LogFormat {
     match command {
         _ if command.grants().iter().any(access::Grant::is_limited) => LogFormat::LIMITED_ROLES,
+        AccountCommand::Approvals(access::ApprovalCommand::KeepFootage) => LogFormat::REQUEST_HOLDS,
         AccountCommand::ChangeOwnPassword { .. } | AccountCommand::Approvals(_) => LogFormat::LIMITED_ROLES,
         AccountCommand::CreateToken { token, .. } if token.posts_events.is_some() => LogFormat::EVENTS,
         AccountCommand::OfferAdminLink(link) if link.by.is_some() => LogFormat::ORIGINS,

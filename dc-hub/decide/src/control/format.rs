@@ -81,6 +81,10 @@ impl LogFormat {
     pub const LINES: Self = Self(11);
     /// The profile for all sites sets the hub's default retention, instead of giving each site a copy.
     pub const INHERITED_RETENTION: Self = Self(11);
+    /// The hours of cameras that nobody has recorded yet need no wait.
+    pub const NEW_CAMERAS: Self = Self(11);
+    /// A request for approval keeps its footage.
+    pub const REQUEST_HOLDS: Self = Self(11);
     pub const NEWEST: Self = Self::LINES;
 
     pub fn is_first(&self) -> bool {

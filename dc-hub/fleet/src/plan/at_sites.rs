@@ -14,6 +14,7 @@ use wire::SiteId;
 use super::draft::Planned;
 use super::findings::Notes;
 use super::present::Present;
+use super::unrecorded::takes_hours;
 
 /// `new_floor` is that of the sites that haven't joined.
 pub(super) fn notes(planned: &Planned, known: &Knowledge, new_floor: Duration) -> Notes {
@@ -25,8 +26,7 @@ pub(super) fn notes(planned: &Planned, known: &Knowledge, new_floor: Duration) -
         note_hours(before, after, id.as_str(), &mut notes);
         let applied = known.links.get(id).and_then(|link| link.outlook.retention.as_ref());
         let ([was, is], hours) = ([before, after].map(SiteKeep::of), SiteHours::of(after));
-        if site.has_joined() && (was.keeps_more_than(&is) || SiteHours::of(before).records_more_than(&hours))
-        {
+        if site.has_joined() && (was.keeps_more_than(&is) || takes_hours(state, change)) {
             let when = match applied {
                 Some(applied) => {
                     human::duration(state.shorten_after().max(Duration::from_secs(applied.delay_s)))
@@ -99,14 +99,15 @@ fn other_limit(
     (site, camera): (&SiteId, Option<&str>),
     asked: Duration,
 ) -> Option<String> {
-    let stated =
-        applied.of(site.as_str(), camera).filter(|limit| limit.in_file).and_then(|limit| limit.keep_s);
-    let (kept_s, key) = stated
-        .map_or((applied.floor_s.max(asked.as_secs()), "fleet.keep_days_min"), |stated| {
-            (stated, "keep_days_max")
-        });
-    (kept_s != asked.as_secs())
-        .then(|| instead(Duration::from_secs(kept_s), asked, &format!("{key} in their own site.toml")))
+    let kept = applied.age_with(site.as_str(), camera, Some(asked))?;
+    let key = if applied.in_file(site.as_str(), camera).is_some() {
+        "keep_days_max"
+    } else {
+        "fleet.keep_days_min"
+    };
+    // Sites report whole seconds.
+    (kept.as_secs() != asked.as_secs())
+        .then(|| instead(kept, asked, &format!("{key} in their own site.toml")))
 }
 
 fn instead(kept: Duration, asked: Duration, key: &str) -> String {

@@ -20,7 +20,7 @@ use decide::SiteId;
 use decide::control::fleet::{FleetCommand, FleetRefusal, RevisionPart};
 use decide::control::retention::RETENTION_CHANGES_MAX;
 use decide::control::storage::NodeRetention;
-use decide::control::{ControlCommand, ControlState};
+use decide::control::{ControlCommand, ControlState, LogFormat};
 use recorder::recording::camera::own_addresses;
 use serve::{ApiError, AuditDetails, ErrorKind};
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -29,7 +29,7 @@ use wire::text::excerpt;
 use super::cameras::Author;
 use super::draft::Planned;
 use super::protection::NodeAddresses;
-use super::{deletion, names, partners, release};
+use super::{deletion, names, partners, release, unrecorded};
 
 /// Changes that the audit log names one by one.
 const AUDITED_MAX: usize = 10;
@@ -124,14 +124,14 @@ impl FleetApi {
         }
         partners::check_versions(&state, &planned, |site| self.hub.sites.is_too_old_to_pair(site))
             .map_err(refused)?;
+        if self.log.do_all_members_read(LogFormat::NEW_CAMERAS) {
+            unrecorded::mark(&state, &mut planned, wire::clock::wall());
+        }
         self.name_deletions(&state, &mut planned).await?;
         planned.plan.names = names::of(&state, &planned);
         let Planned { mut plan, parts } = planned;
         if plan.may_delete() && !dry_run && !accept_deletion {
-            return Err(refused(format!(
-                "this deletes {}: see a dry run, then set `accept_deletion`",
-                loss(&plan)
-            )));
+            return Err(refused(format!("this {}: see a dry run, then set `accept_deletion`", loss(&plan))));
         }
         if let Some(first) = parts.first().filter(|_| !dry_run) {
             plan.revision = first.number;
@@ -181,6 +181,8 @@ impl FleetApi {
         let at_sites = self.retention.doomed(state, &found.at_sites).await;
         plan.deleted_at_sites = at_sites.deleted;
         plan.unknown.extend(at_sites.unknown.into_iter().chain(found.unknown.lines()));
+        plan.fewer_hours = found.fewer_hours.lines();
+        plan.unknown.extend(found.fewer_hours.lines());
         plan.unknown.sort_unstable();
         plan.unknown.dedup();
         plan.notes.extend(notes.lines());
@@ -193,7 +195,7 @@ async fn commit(log: &ControlLog, parts: Vec<RevisionPart>) -> Result<(), ApiErr
     if parts.iter().flat_map(|part| &part.sites).any(|change| state.shortened_by(change).is_some()) {
         own_wait::cover_sites(log).await?;
     }
-    let is_history_short = log.do_all_members_read(decide::control::LogFormat::SHORT_HISTORY);
+    let is_history_short = log.do_all_members_read(LogFormat::SHORT_HISTORY);
     for (done, mut part) in parts.into_iter().enumerate() {
         part.history_bytes_max = part.history_bytes_max.filter(|_| is_history_short);
         let (revision, by, what) = (part.number, part.by.clone(), part.message.clone());
@@ -219,15 +221,19 @@ pub(super) fn refused(why: String) -> ApiError {
     ApiError::new(ErrorKind::Refused, why)
 }
 
+/// Says what a plan costs, beginning with a verb.
 fn loss(plan: &FleetPlan) -> String {
     let places = [(&plan.deleted_at_hub, "the hub"), (&plan.deleted_at_sites, "the sites")];
     let known = places.into_iter().filter(|(doomed, _)| !doomed.is_empty()).map(|(doomed, place)| {
         let bytes = human::bytes(doomed.iter().map(|one| one.bytes).sum());
         format!("about {bytes} of {} at {place}", human::count(doomed.len(), "camera"))
     });
-    let unknown = (!plan.unknown.is_empty())
-        .then(|| format!("an unknown amount of footage ({})", plan.unknown.join("; ")));
-    known.chain(unknown).collect::<Vec<_>>().join(" and ")
+    let why = plan.unknown_deletions();
+    let unknown = (!why.is_empty()).then(|| format!("an unknown amount of footage ({})", why.join("; ")));
+    let deleted = Vec::from_iter(known.chain(unknown)).join(" and ");
+    let deletes = plan.may_delete_footage().then(|| format!("deletes {deleted}"));
+    let narrows = plan.fewer_hours.iter().map(|sites| format!("narrows the hours of recording ({sites})"));
+    Vec::from_iter(deletes.into_iter().chain(narrows)).join(", and ")
 }
 
 fn audited(plan: &FleetPlan) -> String {
@@ -238,7 +244,7 @@ fn audited(plan: &FleetPlan) -> String {
         excerpt(&format!("{} {}{value}", format!("{:?}", change.action).to_lowercase(), subject.join(" ")))
     };
     let mut parts = vec![plan.message.clone()];
-    parts.extend(plan.may_delete().then(|| excerpt(&format!("deletes {}", loss(plan)))));
+    parts.extend(plan.may_delete().then(|| excerpt(&loss(plan))));
     parts.extend(plan.changes.iter().take(AUDITED_MAX).map(named));
     parts.extend(
         (plan.changes.len() > AUDITED_MAX).then(|| format!("{} more", plan.changes.len() - AUDITED_MAX)),

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
-use catalog::SiteHours;
 use catalog::keep::SiteKeep;
 use catalog::settings::SiteSettings;
-use custody::retention::at_sites::{FEWER_HOURS, Knowledge, blind_spot, retention};
+use custody::retention::at_sites::{Knowledge, blind_spot, retention_in_force};
 use custody::retention::preview::{SiteChange, holds_after_the_wait};
 use decide::control::retention::{RetentionChange, RetentionScope};
 
 use super::draft::Planned;
 use super::findings::Notes;
+use super::unrecorded::takes_hours;
+
+const FEWER_HOURS: &str = "these sites will no longer record at some times";
 
 /// After which a site applies a shorter retention.
 const SITE_DELAY: Duration = Duration::from_secs(86_400);
@@ -24,6 +26,7 @@ pub(super) struct Shortenings {
     /// With the ages as they are today of the footage that is due after the delay.
     pub(super) at_sites: Vec<SiteChange>,
     pub(super) unknown: Notes,
+    pub(super) fewer_hours: Notes,
 }
 
 pub(super) fn shortenings(planned: &Planned, known: &Knowledge) -> Shortenings {
@@ -36,21 +39,21 @@ pub(super) fn shortenings(planned: &Planned, known: &Knowledge) -> Shortenings {
         found.at_hub.extend(change.rule.map(|rule| RetentionChange { scope, rule }));
         let before = state.fleet().site_settings(site).map_or(&none, |(_, settings)| settings);
         let after = change.plan.as_ref().map_or(&none, |plan| &plan.resolved.site);
-        if SiteHours::of(before).records_more_than(&SiteHours::of(after)) {
-            found.unknown.add(FEWER_HOURS, site);
+        if takes_hours(state, change) {
+            found.fewer_hours.add(FEWER_HOURS, site);
         }
         let (before, after) = (&SiteKeep::of(before), &SiteKeep::of(after));
         let mut change = SiteChange {
             site: site.clone(),
-            before: retention(site, before, Duration::ZERO),
-            after: retention(site, after, Duration::ZERO),
+            before: retention_in_force(known, site, before, Duration::ZERO),
+            after: retention_in_force(known, site, after, Duration::ZERO),
             holds: holds_after_the_wait(state, site),
         };
         if !change.shortens() {
             continue;
         }
-        change.before = retention(site, before, SITE_DELAY);
-        change.after = retention(site, after, SITE_DELAY);
+        change.before = retention_in_force(known, site, before, SITE_DELAY);
+        change.after = retention_in_force(known, site, after, SITE_DELAY);
         if let Some(why) = blind_spot(&change, known) {
             found.unknown.add(why, site);
         }

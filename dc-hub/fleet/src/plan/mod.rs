@@ -28,3 +28,4 @@ mod streams;
 #[cfg(test)]
 mod tests;
 mod unasked;
+mod unrecorded;

@@ -221,6 +221,7 @@ fn offer(log: &ControlLog, site: &SiteId) -> Option<SettingsOffer> {
         settings,
         known,
         inherited: inherited_locks(state.fleet(), site),
+        is_only_retention_unpermitted: unpermitted.is_some() && !state.do_hours_wait(site),
         unpermitted,
     })
 }
@@ -273,6 +274,7 @@ mod tests {
                     known,
                     inherited: None,
                     unpermitted: None,
+                    is_only_retention_unpermitted: false,
                 };
                 let Response::Settings(report) = offer_until_understood(offer, &site).await.unwrap() else {
                     panic!("a site without {unknown:?} has taken nothing");

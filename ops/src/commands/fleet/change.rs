@@ -146,14 +146,19 @@ impl ChangeArgs {
 
 /// Why a plan isn't carried out when nobody can be asked.
 fn refusal(plan: &FleetPlan) -> Option<&'static str> {
-    if plan.may_delete() {
+    if plan.may_delete_footage() {
         return Some("nothing was changed, since it would delete footage for good. Confirm with --yes");
+    }
+    if !plan.fewer_hours.is_empty() {
+        return Some(
+            "nothing was changed, since cameras would be recorded in fewer hours. Confirm with --yes",
+        );
     }
     let removes = plan.changes.iter().any(|change| change.action == ChangeAction::Remove);
     removes.then_some("nothing was changed, since it would remove something. Confirm with --yes")
 }
 
 fn ask(plan: &FleetPlan) -> anyhow::Result<()> {
-    let also = if plan.may_delete() { ", and delete this footage for good" } else { "" };
+    let also = if plan.may_delete_footage() { ", and delete this footage for good" } else { "" };
     ask_for_yes(&format!("\nMake these changes{also}?"))
 }

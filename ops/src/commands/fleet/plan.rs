@@ -43,7 +43,8 @@ pub(super) fn describe(plan: &FleetPlan, detail: Detail, clock: &Clock) -> Strin
         lines(plan.unprotected.iter().flat_map(|group| unprotected(group, &plan.names)).collect()),
         footage("DELETED AT THE HUB, AT ONCE", &plan.deleted_at_hub, &plan.names, detail, clock),
         footage("DELETED AT THE SITES, AFTER A DAY", &plan.deleted_at_sites, &plan.names, detail, clock),
-        lines(prefixed("More footage may be deleted: ", &plan.unknown, detail)),
+        lines(prefixed("More footage may be deleted: ", &plan.unknown_deletions(), detail)),
+        lines(prefixed("Fewer hours: ", &plan.fewer_hours, detail)),
         match plan.changes.is_empty() {
             true => "No changes.\n".to_owned(),
             false => format!("Plan: {add} to add, {change} to change, {remove} to remove.\n"),

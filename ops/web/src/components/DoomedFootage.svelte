@@ -9,13 +9,15 @@
   import Prose from './Prose.svelte';
 
   interface Props {
-    plan: Pick<Schemas['FleetPlan'], 'deleted_at_hub' | 'deleted_at_sites' | 'unknown'>;
+    plan: Pick<Schemas['FleetPlan'], 'deleted_at_hub' | 'deleted_at_sites' | 'unknown' | 'fewer_hours'>;
     namesSites?: boolean;
   }
   let { plan, namesSites = false }: Props = $props();
 
   const ROWS = 20;
   let limit = $state(ROWS);
+  const fewerHours = $derived(plan.fewer_hours ?? []);
+  const unknown = $derived(plan.unknown.filter((why) => !fewerHours.includes(why)));
 </script>
 
 {#snippet doomed(title: string, footage: Schemas['DoomedFootage'][])}
@@ -39,11 +41,16 @@
   {/if}
 {/snippet}
 
+{#snippet reasons(title: string, lines: string[])}
+  {#if lines.length}
+    <div class="refusal">
+      <b>{title}</b>
+      {#each lines as why, index (index)}<p><Prose text={why} /></p>{/each}
+    </div>
+  {/if}
+{/snippet}
+
 {@render doomed(t.settings.deletedAtHub, plan.deleted_at_hub)}
 {@render doomed(t.settings.deletedAtSite, plan.deleted_at_sites)}
-{#if plan.unknown.length}
-  <div class="refusal">
-    <b>{t.settings.mayDeleteMore}</b>
-    {#each plan.unknown as why, index (index)}<p><Prose text={why} /></p>{/each}
-  </div>
-{/if}
+{@render reasons(t.settings.mayDeleteMore, unknown)}
+{@render reasons(t.settings.fewerHours, fewerHours)}

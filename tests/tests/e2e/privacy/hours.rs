@@ -189,6 +189,16 @@ fn the_hubs_hours_wait_like_a_deletion_and_spare_a_camera_of_the_file() {
             })
         };
 
+        let yard = json!({ "id": "yard", "url": format!("{}?yard", url(&scene.rig, "till-1")) });
+        let of_yard = json!({ "yard": { "hours": format!("{hour}:00-{}:00", (hour + 2) % 24) } });
+        let settings = json!({ "site": { "time_zone": "Asia/Tokyo", "cameras": of_yard } });
+        let described = json!({ "id": "shop-1", "settings": settings, "cameras": [yard] });
+        hub.post("/fleet", &json!({ "fleet": { "sites": [described] } }))?;
+        wait_until("a new camera has its hours without a wait", PATIENCE, || {
+            Ok(shop.get("/status")?["streams"]["yard/main"]["state"] == "not_scheduled")
+        })?;
+        expect("recording", false)?;
+
         set("Asia/Tokyo")?;
         expect("recording", true)?;
         hub.holdfast("deletions cancel")?;

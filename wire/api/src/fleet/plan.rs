@@ -58,8 +58,11 @@ pub struct FleetPlan {
     pub deleted_at_hub: Vec<DoomedFootage>,
     /// The same at the sites, after their delay, as far as they still have it.
     pub deleted_at_sites: Vec<DoomedFootage>,
-    /// Why more may be deleted.
+    /// Why more may be deleted, and the lines of `fewer_hours`.
     pub unknown: Vec<String>,
+    /// The lines of `unknown` that name sites which will record in fewer hours. That deletes nothing, but needs `accept_deletion` too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fewer_hours: Vec<String>,
     /// What stays although it isn't mentioned, what a site will not apply, and what has to wait.
     pub notes: Vec<String>,
     /// Every site whose cameras no standby could record afterwards, as far as the settings tell. Only in a plan for the
@@ -81,8 +84,20 @@ pub struct UnprotectedSites {
 }
 
 impl FleetPlan {
+    /// Whether the plan needs `accept_deletion`.
     pub fn may_delete(&self) -> bool {
-        !(self.deleted_at_hub.is_empty() && self.deleted_at_sites.is_empty() && self.unknown.is_empty())
+        self.may_delete_footage() || !self.fewer_hours.is_empty()
+    }
+
+    pub fn may_delete_footage(&self) -> bool {
+        !(self.deleted_at_hub.is_empty()
+            && self.deleted_at_sites.is_empty()
+            && self.unknown_deletions().is_empty())
+    }
+
+    /// The reasons why more footage may be deleted than the plan lists.
+    pub fn unknown_deletions(&self) -> Vec<String> {
+        self.unknown.iter().filter(|why| !self.fewer_hours.contains(why)).cloned().collect()
     }
 }
 

@@ -87,6 +87,9 @@ pub struct AppliedRetention {
     /// The shortest limit on the age that it still delays.
     #[serde(default)]
     pub waiting_keep_s: Option<u64>,
+    /// How much footage its disks hold, if that is less than one of its limits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub room_s: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -112,6 +115,16 @@ impl AppliedRetention {
         let find =
             |camera| self.limits.iter().find(|limit| limit.site == site && limit.camera.as_deref() == camera);
         find(camera).or_else(|| find(None))
+    }
+
+    /// The limit on the age that the site's own file has for a camera.
+    pub fn in_file(&self, site: &str, camera: Option<&str>) -> Option<Duration> {
+        self.of(site, camera).filter(|limit| limit.in_file)?.keep_s.map(Duration::from_secs)
+    }
+
+    /// The age at which the site will delete a camera's footage once the hub's limit `asked` has had its wait.
+    pub fn age_with(&self, site: &str, camera: Option<&str>, asked: Option<Duration>) -> Option<Duration> {
+        catalog::keep::age_at_site(self.in_file(site, camera), asked, Duration::from_secs(self.floor_s))
     }
 }
 

@@ -33,11 +33,15 @@ impl ControlState {
     pub fn kept_at_site(&self, site: &SiteId) -> Option<SiteKeep> {
         let asked = SiteKeep::of(self.fleet.site_settings(site)?.1);
         let kept = self.waiting_at(site).fold(asked.clone(), |kept, earlier| kept.widened_by(&earlier.keep));
+        (kept != asked || self.do_hours_wait(site)).then_some(kept)
+    }
+
+    /// Whether the site has no permit yet to record in fewer hours.
+    pub fn do_hours_wait(&self, site: &SiteId) -> bool {
         let narrows = |earlier: &EarlierAtSite| {
             self.fleet.site(site).is_some_and(|now| earlier.records_more_than(&now.plan.resolved))
         };
-        (kept != asked || self.waiting_at(site).any(narrows) || self.deletion_permit().is_none())
-            .then_some(kept)
+        self.waiting_at(site).any(narrows) || self.deletion_permit().is_none()
     }
 
     /// `asked`, with the limits that the site's partner has to keep to for now.
@@ -62,6 +66,7 @@ impl ControlState {
         let known = self.site(&change.site)?;
         let (none, planned) = (Default::default(), self.fleet.site(&change.site));
         let mut earlier = EarlierAtSite::of(planned.map_or(&none, |planned| &planned.plan.resolved));
+        change.narrow_unrecorded(&mut earlier.hours);
         if let Some(site) = partner_after(change)
             && earlier.partner.as_ref().is_none_or(|present| present.site != *site)
         {
@@ -107,7 +112,10 @@ impl ControlState {
         let ControlCommand::Fleet(command) = command else { return };
         match &**command {
             FleetCommand::Change(part) => {
-                part.sites.iter().for_each(|change| self.end_needless_waits(&change.site));
+                for change in &part.sites {
+                    self.exempt_from_waits(change);
+                    self.end_needless_waits(&change.site);
+                }
                 if !shortening.sites.is_empty() {
                     self.wait_for_sites(at, part, shortening.sites);
                 }
@@ -172,6 +180,20 @@ impl ControlState {
             plan.own.partner.clone_from(&plan.resolved.partner);
             planned.revise_settings(at.time);
             self.end_needless_waits(site);
+        }
+    }
+
+    /// Keeps the waits that have begun earlier from taking the hours of a new camera for a loss.
+    fn exempt_from_waits(&mut self, change: &SiteChange) {
+        if change.cameras.unrecorded.is_empty() {
+            return;
+        }
+        for wait in Arc::make_mut(&mut self.waits).waiting.values_mut() {
+            if let Spared::AtSites(earlier) = &mut Arc::make_mut(wait).spared
+                && let Some(earlier) = earlier.sites.get_mut(&change.site)
+            {
+                change.narrow_unrecorded(&mut Arc::make_mut(earlier).hours);
+            }
         }
     }
 

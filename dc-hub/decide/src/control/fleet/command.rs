@@ -1,9 +1,9 @@
 //! Changes of the fleet.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use catalog::settings::SettingsReport;
-use catalog::{CameraEdit, CatalogChange, Rejection};
+use catalog::{CameraEdit, CatalogChange, Rejection, SiteHours};
 use serde::{Deserialize, Serialize};
 
 use super::history::Fingerprint;
@@ -74,6 +74,18 @@ pub struct CameraChanges {
     pub queued: Vec<CatalogChange>,
     /// Of the passwords that these set, by camera id.
     pub fingerprints: BTreeMap<String, Fingerprint>,
+    /// The cameras that nobody has recorded yet, so that their hours need no wait. `None` stands for all that state no hours.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unrecorded: BTreeSet<Option<String>>,
+}
+
+impl SiteChange {
+    /// Puts into `earlier` the hours of this change that need no wait.
+    pub fn narrow_unrecorded(&self, earlier: &mut SiteHours) {
+        let Some(plan) = self.plan.as_ref().filter(|_| !self.cameras.unrecorded.is_empty()) else { return };
+        let wanted = SiteHours::of(&plan.resolved.site);
+        self.cameras.unrecorded.iter().for_each(|camera| earlier.narrow(camera.as_deref(), &wanted));
+    }
 }
 
 impl CameraChanges {

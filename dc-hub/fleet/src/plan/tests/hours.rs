@@ -1,7 +1,7 @@
 //! What a plan stores of hours of recording, and what it says about them.
 
 use super::*;
-use crate::plan::at_sites;
+use crate::plan::{at_sites, unrecorded};
 
 fn shop(all: &str, till: &str) -> Value {
     let site = json!({ "footage": { "hours": all }, "cameras": { "till": { "hours": till } } });
@@ -45,4 +45,53 @@ fn a_plan_counts_changed_hours_and_points_out_a_day_that_ends_the_next_morning()
     let profile = json!({ "name": "nights", "labels": { "open": "late" }, "settings": settings });
     let unused = notes(&hub, &json!({ "fleet": { "profiles": [profile] } }));
     assert_eq!(unused, ["each of these records 56 of 168 hours a week: profile nights"]);
+}
+
+/// Applies a description of site `a`, and returns whether its hours wait.
+fn waits(hub: &mut Hub, settings: Value, cameras: &[(&str, &str)], prune: bool) -> bool {
+    let camera = |(id, host): &(&str, &str)| json!({ "id": id, "url": format!("rtsp://{host}/1") });
+    let site = json!({ "id": "a", "settings": { "site": settings }, "cameras": Vec::from_iter(cameras.iter().map(camera)) });
+    let mut planned = hub.plan(&json!({ "fleet": { "sites": [site] }, "prune": prune })).unwrap();
+    unrecorded::mark(&hub.state, &mut planned, wire::clock::wall());
+    let is_announced = planned.sites().any(|change| unrecorded::takes_hours(&hub.state, change));
+    hub.commit(planned);
+    hub.deliver("a", &Ok(()));
+    assert_eq!(hub.state.do_hours_wait(&id("a")), is_announced);
+    is_announced
+}
+
+fn joined_hub() -> Hub {
+    let mut hub = Hub::default();
+    hub.wait_three_days();
+    hub.join("a");
+    hub
+}
+
+#[test]
+fn hours_of_a_shop_without_cameras_and_of_a_new_camera_dont_wait() {
+    let till = ("till", "10.0.0.1");
+    let mut hub = joined_hub();
+    assert!(!waits(
+        &mut hub,
+        json!({ "footage": { "hours": "Mon-Fri", "keep_days_max": 30 } }),
+        &[till],
+        false
+    ));
+    assert!(hub.state.kept_at_site(&id("a")).is_some(), "the retention still waits");
+    let of_yard = json!({ "cameras": { "yard": { "hours": "Mon" } } });
+    assert!(!waits(&mut hub, of_yard, &[till, ("yard", "10.0.0.2")], false));
+    assert!(waits(&mut hub, json!({ "footage": { "hours": "Mon" } }), &[till], false));
+}
+
+#[test]
+fn a_camera_that_was_removed_comes_back_with_a_wait() {
+    for (again, is_removed_first) in [("till", true), ("yard", true), ("yard", false)] {
+        let mut hub = joined_hub();
+        assert!(!waits(&mut hub, json!({}), &[("till", "10.0.0.1")], false));
+        if is_removed_first {
+            assert!(!waits(&mut hub, json!({}), &[], true));
+        }
+        let narrow = json!({ "cameras": { again: { "hours": "Mon" } } });
+        assert!(waits(&mut hub, narrow, &[(again, "10.0.0.1")], true), "{again}");
+    }
 }

@@ -67,7 +67,7 @@ impl Hub {
         self.commit(described::plan_site(&self.state, &id(site), &settings, &author()).unwrap())
     }
 
-    fn wait_three_days(&mut self) {
+    pub(super) fn wait_three_days(&mut self) {
         let node = decide::NodeId(1);
         self.command(&ControlCommand::RaiseFormat { format: LogFormat::NEWEST }).unwrap();
         self.command(&ControlCommand::AddNode { node, role: NodeRole::Full }).unwrap();
@@ -222,6 +222,32 @@ fn a_limit_that_all_of_a_site_s_footage_is_too_young_for_deletes_nothing_there()
     let one_camera =
         json!({ "footage": { "keep_days_max": 30 }, "cameras": { "till": { "keep_days_max": 8 } } });
     assert!(may_delete(json!({ "site": one_camera }), Some(10)));
+}
+
+#[test]
+fn a_preview_counts_on_the_age_that_the_site_will_really_apply() {
+    let hub = hub_with(&["a"]);
+    let planned =
+        hub.plan(&json!({ "fleet": { "sites": [{ "id": "a", "settings": keeping(2.0) }] } })).unwrap();
+    let in_file = |camera: Option<&str>| api::status::AppliedLimit {
+        site: "a".to_owned(),
+        camera: camera.map(str::to_owned),
+        keep_s: Some((60 * DAY).as_secs()),
+        in_file: true,
+    };
+    let previewed = |limits| {
+        let mut links = link(None);
+        let applied =
+            AppliedRetention { floor_s: (7 * DAY).as_secs(), limits, ..AppliedRetention::default() };
+        links.get_mut(&id("a")).unwrap().outlook.retention = Some(applied);
+        let known = Knowledge { state: &hub.state, links: &links, configured: NO_LIMITS, now: UnixMicros(1) };
+        let after = shortenings(&planned, &known).at_sites.pop()?.after;
+        Some([after.other_cameras.age_max, after.of(&decide::CameraId::new("a/door").unwrap()).age_max])
+    };
+    // A preview looks one day ahead.
+    assert_eq!(previewed(vec![]), Some([Some(6 * DAY); 2]));
+    assert_eq!(previewed(vec![in_file(Some("door"))]), Some([Some(6 * DAY), Some(59 * DAY)]));
+    assert_eq!(previewed(vec![in_file(None)]), None);
 }
 
 #[test]

@@ -8,7 +8,7 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { Resource } from '../../lib/resource.svelte';
   import { t } from '../../texts';
-  import { mayDelete } from '../site/settings';
+  import { consent, mayDelete } from '../site/settings';
   import { cameraActions, rowsOf, tally, withNames } from './plan';
   import PlanTable from './PlanTable.svelte';
   import Unprotected from './Unprotected.svelte';
@@ -69,7 +69,7 @@
         {#if deletes}
           <label class="tick">
             <input type="checkbox" bind:checked={() => accepted === plan, (on) => (accepted = on ? plan : undefined)} />
-            {t.settings.accept}
+            {consent(plan)}
           </label>
         {/if}
       </Form>

@@ -3,7 +3,7 @@
   import type { Snippet } from 'svelte';
   import Form from '../../components/Form.svelte';
   import { t } from '../../texts';
-  import { mayDelete, type Plan } from './settings';
+  import { consent, mayDelete, onlyNarrowsHours, type Plan } from './settings';
   import SettingsPlan from './SettingsPlan.svelte';
 
   interface Props {
@@ -19,12 +19,12 @@
 </script>
 
 <Form
-  label={deletes ? t.settings.saveAndDelete : t.common.save}
+  label={deletes && !onlyNarrowsHours(plan) ? t.settings.saveAndDelete : t.common.save}
   disabled={deletes && !isAccepted}
   submit={() => save(isAccepted)}
   {oncancel}
 >
   <SettingsPlan {plan} />
-  {#if deletes}<label class="tick"><input type="checkbox" bind:checked={isAccepted} />{t.settings.accept}</label>{/if}
+  {#if deletes}<label class="tick"><input type="checkbox" bind:checked={isAccepted} />{consent(plan)}</label>{/if}
   {@render children?.()}
 </Form>

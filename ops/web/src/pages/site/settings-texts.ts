@@ -100,5 +100,7 @@ export const settings = {
   mayDeleteMore: 'Footage may be deleted that is not listed here:',
   about: (bytes: string) => `about ${bytes}`,
   accept: 'Yes, delete this footage for good',
+  fewerHours: 'Nothing is deleted by fewer hours, but less is recorded:',
+  acceptFewerHours: 'Yes, record in fewer hours',
   saveAndDelete: 'Save and delete',
 };

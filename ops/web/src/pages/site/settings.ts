@@ -135,6 +135,17 @@ export function describe(form: SettingsForm, key: Key): string {
   return t.settings.choices[form[key]] ?? form[key];
 }
 
+/** Whether the plan needs a tick: it may delete footage, or it narrows hours of recording. */
 export function mayDelete(plan: Plan): boolean {
   return plan.deleted_at_hub.length + plan.deleted_at_sites.length + plan.unknown.length > 0;
+}
+
+/** Whether fewer hours of recording are all that the plan needs a tick for. */
+export function onlyNarrowsHours(plan: Plan): boolean {
+  return plan.deleted_at_hub.length + plan.deleted_at_sites.length + plan.unknown.length === plan.fewer_hours?.length;
+}
+
+/** The sentence beside that tick. */
+export function consent(plan: Plan): string {
+  return onlyNarrowsHours(plan) ? t.settings.acceptFewerHours : t.settings.accept;
 }
