@@ -222,6 +222,15 @@ fn random_histories_break_no_rule_in_every_scenario() {
 
 #[test]
 #[ignore = "long: `ops/test.sh --long`"]
+fn histories_of_settings_break_no_rule_in_every_scenario() {
+    for seed in 1..=4 {
+        let (held, summary) = torture_from(&format!("history --shrink 0 --settings --seed {seed} --for 60"));
+        assert!(held && summary["counts"]["operations"].as_u64() >= Some(4), "{seed}: {summary}");
+    }
+}
+
+#[test]
+#[ignore = "long: `ops/test.sh --long`"]
 fn an_update_from_4acab18f_breaks_no_rule_in_every_scenario() {
     let release = testbed::rig::programs::Release::Third.programs().unwrap();
     (12..14)

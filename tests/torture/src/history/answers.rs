@@ -84,7 +84,13 @@ impl<N: Lines> Player<N> {
         nodes.retain(|node| self.stage.hubs[*node].is_current());
         let Some(&node) = nodes.choose(&mut self.chance) else { return };
         let site = self.chance.random_range(0..SITES);
+        if self.sites[site].is_to_come {
+            return;
+        }
         let mut answers = vec![self.status(node), self.coverage(node, site)];
+        if self.has_levels {
+            answers.extend([self.retention_in_force(node, site), self.alarms(node)]);
+        }
         answers.push(match self.chance.random_range(0..6) {
             4 => self.holds(node),
             5 => self.own_copy(node, site),

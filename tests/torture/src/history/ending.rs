@@ -150,7 +150,7 @@ impl<N: Lines> Player<N> {
         Ok(())
     }
 
-    fn demand(&mut self, mut ask: impl FnMut(&mut Self) -> Answer) {
+    pub(super) fn demand(&mut self, mut ask: impl FnMut(&mut Self) -> Answer) {
         let patience = if self.has_broken(Rule::NeverWell) { Duration::ZERO } else { KNOWN_WITHIN };
         let known = eventually("it is known", patience, || match ask(self) {
             Answer::Unknown(why) => Err(anyhow::Error::msg(why)),

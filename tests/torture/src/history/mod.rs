@@ -6,6 +6,8 @@ mod disks;
 mod ending;
 mod frames;
 mod holds;
+mod honest;
+mod levels;
 mod misdated;
 mod model;
 mod operator;
@@ -17,6 +19,7 @@ mod random;
 mod recovery;
 mod retention;
 mod roll_outs;
+mod settings;
 mod shrink;
 mod stage;
 mod vendor;
@@ -46,6 +49,9 @@ pub struct Args {
     /// If the history has a store, it is a locked bucket of MinIO, which a thief destroys before each rebuild
     #[arg(long)]
     locked: bool,
+    /// Change settings at every level, among joins, removals, new recorders and cancellations, with no fault but one dead node
+    #[arg(long, conflicts_with_all = ["replay", "release", "plant"])]
+    settings: bool,
     /// Play a history in which this goes wrong behind the model's back; the test is then expected to fail
     #[arg(long, conflicts_with = "replay")]
     plant: Option<Plant>,
@@ -74,6 +80,7 @@ pub fn run(args: &Args, seed: u64, encrypt: bool) -> anyhow::Result<Outcome> {
             History::parse(&text).with_context(|| format!("{} is no history", file.display()))?
         }
         (None, Some(plant)) => History::planted(plant),
+        (None, None) if args.settings => History::of_settings(seed, args.seconds),
         (None, None) if args.release.is_some() => {
             History::random(seed, args.seconds).with_updates(seed, args.seconds)
         }

@@ -107,6 +107,10 @@ pub(super) enum Rule {
     /// The report calls more time recorded than there are frames for.
     FalselyRecorded,
     FiguresDiffer,
+    /// Another retention is in force than the commands have answered.
+    NotAsAnswered,
+    /// An alarm speaks of deletion, although no request could delete anything.
+    FalseAlarm,
     /// A site's installer gets bytes that nobody has sent to it.
     WrongPackage,
     /// Something stays wrong after the faults have ended.
@@ -190,8 +194,10 @@ pub(super) struct SiteModel {
     expired: BTreeMap<(String, Time), Time>,
     /// By their text, with the time of the answer.
     pub(super) events: BTreeMap<String, Time>,
-    /// It is stolen, or may have been taken out of service.
+    /// It is stolen, may have been taken out of service, or hasn't joined.
     pub(super) is_gone: bool,
+    /// It hasn't joined, so no node knows it.
+    pub(super) is_to_come: bool,
     /// When it was taken out of service, if its own shorter retention was waiting then.
     pub(super) removed_while_waiting: Option<Time>,
     /// When the hub confirmed its revocation.

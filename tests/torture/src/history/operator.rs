@@ -107,6 +107,10 @@ impl<N: Lines> Player<N> {
             Operation::Shorten { site } => self.set_retention(via, site, true)?,
             Operation::Lengthen { site } => self.set_retention(via, site, false)?,
             Operation::Apply { site, short, copies } => self.apply_retention(via, site, short, copies)?,
+            Operation::Set { level, age } => self.set(via, level, age)?,
+            Operation::Save { site } => self.save_other_setting(via, site)?,
+            Operation::Join { site } => self.join(via, site)?,
+            Operation::ReplaceRecorder { site } => self.replace_recorder(via, site)?,
             Operation::Cancel => self.cancel_deletions(via)?,
             Operation::RollOut { site } => self.roll_out(via, site)?,
             Operation::Backup => self.back_up(via)?,
@@ -136,6 +140,7 @@ impl<N: Lines> Player<N> {
             Operation::Remove { site } => {
                 let model = &mut self.sites[site];
                 ensure!(!std::mem::replace(&mut model.is_gone, true), "it is gone");
+                self.levels.remove(site);
                 node.holdfast(&format!("site remove {} --running", name(site)))?;
                 model.removed_while_waiting = model.at_site.is_waiting(now()).then(now);
             }

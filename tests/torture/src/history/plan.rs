@@ -113,6 +113,30 @@ pub(super) enum Copies {
     Both,
 }
 
+/// Where a limit on the age of footage is set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Level {
+    /// The hub's default for its own copy.
+    Default,
+    /// The default for the hub's copy and for those of the sites.
+    Everywhere,
+    /// A profile for all sites, which limits both copies.
+    Profile,
+    SiteAtHub(usize),
+    CameraAtHub(usize),
+    SiteItself(usize),
+    CameraAtSite(usize),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Age {
+    /// Some seconds, so that it deletes during the history.
+    Short,
+    Days(u32),
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Operation {
@@ -161,6 +185,23 @@ pub(super) enum Operation {
         short: bool,
         #[serde(default)]
         copies: Copies,
+    },
+    /// Sets the retention at one level, or without an age removes it there.
+    Set {
+        level: Level,
+        age: Option<Age>,
+    },
+    /// Saves a setting of the site's camera that isn't its retention.
+    Save {
+        site: usize,
+    },
+    /// The site's recorder starts for the first time.
+    Join {
+        site: usize,
+    },
+    /// The site gets a recorder with empty disks.
+    ReplaceRecorder {
+        site: usize,
     },
     /// All deletions that wait.
     Cancel,
@@ -241,6 +282,16 @@ impl Layout {
     }
 }
 
+impl Level {
+    pub(super) fn site(self) -> Option<usize> {
+        match self {
+            Self::Default | Self::Everywhere | Self::Profile => None,
+            Self::SiteAtHub(site) | Self::CameraAtHub(site) => Some(site),
+            Self::SiteItself(site) | Self::CameraAtSite(site) => Some(site),
+        }
+    }
+}
+
 impl Copies {
     pub(super) fn at_hub(self) -> bool {
         self != Self::Site
@@ -309,6 +360,13 @@ impl History {
             encrypt: false,
         };
         Self { layout, steps }
+    }
+
+    pub(super) fn operations(&self) -> impl Iterator<Item = Operation> {
+        self.steps.iter().filter_map(|step| match step.what {
+            What::Do { operation, .. } => Some(operation),
+            _ => None,
+        })
     }
 
     /// Without the steps that begin later.

@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 use rand::rngs::SmallRng;
 use testbed::rig::{Cables, Switches};
 
-use super::model::{Case, Rule, SiteModel, Time, Violation};
+use super::levels::Levels;
+use super::model::{Case, DAY, Rule, SiteModel, Time, Violation};
 use super::past::Past;
 use super::people::People;
-use super::plan::{Fault, History, Machine, SITES, Step, What};
-use super::stage::{Lines, Stage};
+use super::plan::{Fault, History, Machine, Operation, SITES, Step, What};
+use super::stage::{LONG_DAYS, Lines, Stage};
 use super::vendor::Vendor;
 
 /// Between two rounds of questions.
@@ -28,6 +29,9 @@ pub(super) struct Played {
 pub(super) struct Player<N: Lines> {
     pub(super) stage: Stage<N>,
     pub(super) sites: [SiteModel; SITES],
+    pub(super) levels: Levels,
+    /// Whether the history sets retention by levels alone. Otherwise `levels` doesn't know what applies.
+    pub(super) has_levels: bool,
     pub(super) cases: Vec<Case>,
     pub(super) people: People,
     pub(super) vendor: Vendor,
@@ -66,6 +70,8 @@ fn play_on<N: Lines>(stage: Stage<N>, history: &History, seed: u64) -> anyhow::R
         vendor: Vendor::new(&stage)?,
         stage,
         sites: Default::default(),
+        levels: Levels::new(Time::from(LONG_DAYS) * DAY),
+        has_levels: history.operations().any(|operation| matches!(operation, Operation::Set { .. })),
         cases: Vec::new(),
         people: People::default(),
         past: Past::default(),
@@ -86,6 +92,13 @@ fn play_on<N: Lines>(stage: Stage<N>, history: &History, seed: u64) -> anyhow::R
 
 impl<N: Lines> Player<N> {
     fn run(&mut self, history: &History) -> anyhow::Result<()> {
+        for operation in history.operations() {
+            if let Operation::Join { site } = operation {
+                self.sites[site].is_to_come = true;
+                self.sites[site].is_gone = true;
+                self.stage.retired.push(Machine::Site(site));
+            }
+        }
         self.stage.start_all()?;
         self.began = now();
         let (mut steps, mut ends) = (history.steps.iter().peekable(), Vec::<(Duration, Fault)>::new());
@@ -115,16 +128,25 @@ impl<N: Lines> Player<N> {
                     What::Plant(plant) => self.plant(plant)?,
                 }
             }
-            let round = wire::clock::now();
-            self.stage.restart_ended();
-            self.stage.change_line()?;
-            self.note_faults();
-            self.install_packages();
-            self.ask_a_node();
-            std::thread::sleep(PAUSE.saturating_sub(round.elapsed()));
-            self.at += round.elapsed();
+            self.play_a_round()?;
+        }
+        if self.has_levels {
+            self.end_settings()?;
         }
         self.end()
+    }
+
+    /// Looks after the machines, and asks one node.
+    pub(super) fn play_a_round(&mut self) -> anyhow::Result<()> {
+        let round = wire::clock::now();
+        self.stage.restart_ended();
+        self.stage.change_line()?;
+        self.note_faults();
+        self.install_packages();
+        self.ask_a_node();
+        std::thread::sleep(PAUSE.saturating_sub(round.elapsed()));
+        self.at += round.elapsed();
+        Ok(())
     }
 
     /// Tells the model what the faults that last allow. A full site makes room, and so does a full vault without a store.

@@ -73,7 +73,15 @@ impl<N: Lines> Player<N> {
     }
 
     pub(super) fn cancel_deletions(&mut self, via: usize) -> anyhow::Result<()> {
-        let answer = self.stage.hubs[via].holdfast("deletions cancel")?;
+        let answer = self.stage.hubs[via].holdfast("deletions cancel");
+        let is_undone = answer.as_ref().is_ok_and(|answer| list(&answer["not_undone"]).is_empty());
+        let certain_wait = if is_undone { self.stage.wait() } else { 0 };
+        self.levels.cancel(now(), certain_wait, self.through_within());
+        if self.has_levels {
+            self.follow_levels(now() - self.stage.wait());
+            return answer.map(drop);
+        }
+        let answer = answer?;
         ensure!(list(&answer["not_undone"]).is_empty(), "it can't undo {}", answer["not_undone"]);
         for model in &mut self.sites {
             if model.at_hub.is_waiting(now()) {

@@ -92,7 +92,7 @@ pub(super) struct Stage<N: Network> {
     modem: Option<Modem>,
     /// When the last fault ended, by the wall clock.
     pub(super) mended_at: Time,
-    /// Machines that are gone for good.
+    /// Machines that are gone for good, or haven't joined yet.
     pub(super) retired: Vec<Machine>,
     /// When each machine was last switched off.
     boots: BTreeMap<Machine, Time>,
@@ -237,8 +237,10 @@ impl<N: Lines> Stage<N> {
             if self.cameras_of(site) == site {
                 self.start_cameras(site)?;
             }
-            self.start(Machine::Site(site))?;
-            self.start_gateway(site)?;
+            if !self.retired.contains(&Machine::Site(site)) {
+                self.start(Machine::Site(site))?;
+                self.start_gateway(site)?;
+            }
         }
         if self.layout.pair_and_gateway {
             self.pair(Pair::FIRST, "")?;
@@ -246,9 +248,9 @@ impl<N: Lines> Stage<N> {
         }
         if self.layout.encrypt {
             self.hubs[0].init_encryption(self.dir())?;
-            self.hubs[0].confirm_addresses(SITES)?;
+            self.hubs[0].confirm_addresses(SITES - self.retired.len())?;
         }
-        self.sites.iter().try_for_each(|site| {
+        self.sites.iter().filter(|site| site.is_running()).try_for_each(|site| {
             eventually(&format!("{} records", site.name), PATIENCE, || {
                 let status = self.hubs[0].get("/status")?;
                 ensure!(
