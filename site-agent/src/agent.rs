@@ -355,12 +355,9 @@ impl Agent {
         let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), self.uplink.clone())
             .with_colocated_recorders(Arc::new(self.hosted.clone()))
             .with_retention(move || {
-                storage::applied_retention(
-                    &latest.now(),
-                    pairs.copies_retention(),
-                    retention.snapshot().oldest_us,
-                )
+                storage::applied_retention(&latest.now(), pairs.copies_retention(), &retention.snapshot())
             })
+            .with_watch_tokens_of(self.config.clone())
             .with_updates(updates.readiness());
         let file = self.archive.dir().join("hub-voters");
         let parts = crate::heartbeats::AgentParts {
@@ -454,6 +451,13 @@ impl Agent {
             hosted: self.hosted.clone(),
             pairs: self.pairs.clone(),
             retention: self.retention.clone(),
+            footage_checks: crate::footage_checks::FootageChecks::start(
+                &self.config,
+                self.archive.read_only(),
+                &self.cameras,
+                &self.retention,
+                &self.workers,
+            ),
             holds: self.holds.clone(),
             held: self.hub_holds.clone(),
             scrub: self.scrub.clone(),

@@ -12,6 +12,9 @@ pub const HOLDS_MAX: usize = 32;
 /// The highest number of cameras in a hold. A hold for more cameras applies to the whole site.
 pub const HOLD_CAMERAS_MAX: usize = 16;
 pub const HOLD_REASON_BYTES_MAX: usize = 200;
+/// Holds with ids from here on keep the footage of requests for approval. No list shows them, since they would tell the
+/// people of a shop what is being looked into. No index of a control log gets this high, and JavaScript can still count here.
+pub const REQUEST_HOLD_IDS_FROM: u64 = 1 << 52;
 
 /// Domain separation: no other use of BLAKE3 produces the same hashes.
 const CONTEXT: &str = "holdfast 2026-11 holds v1";

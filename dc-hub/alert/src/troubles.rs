@@ -66,7 +66,7 @@ impl Troubles {
                 }
                 let is_planned = match (&subject, site.facts.plan) {
                     (Subject::Node(_), _) => false,
-                    _ if problem.kind.announces_destruction() => false,
+                    _ if problem.kind.announces_destruction() || problem.kind.is_of_approvals() => false,
                     (_, Plan::Outage) => true,
                     (_, Plan::Failback) => is_of_site,
                     _ => is_of_site && site.is_reconnecting,
@@ -101,6 +101,7 @@ impl Troubles {
     pub fn is_gone(&self, subject: &Subject) -> bool {
         let is_hidden = match subject {
             Subject::Node(_) | Subject::Single { kind: Kind::DeletionWaits, .. } => false,
+            Subject::Single { kind, .. } if kind.is_of_approvals() => false,
             _ if subject.site().is_some_and(|site| self.hidden_sites.contains(site)) => true,
             Subject::Site(_) | Subject::Camera { .. } => false,
             Subject::Single { site: Some(site), camera: Some(camera), .. } => {

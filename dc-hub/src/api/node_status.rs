@@ -36,6 +36,7 @@ use takeover::quorum::{self, Quorum};
 use takeover::standby::HeadStarts;
 use wire::SiteId;
 
+use super::footage_checks::FootageChecks;
 use crate::ingest::downlink::{Downlink, ForwardingHosts};
 use crate::overview::{self, HubView, SitesOverview};
 
@@ -55,6 +56,7 @@ pub(crate) struct NodeStatus {
     pub(crate) drills: DrillService,
     pub(crate) forwarder: ForwarderStatus,
     pub(crate) disks: DiskUpkeep,
+    pub(crate) footage_checks: FootageChecks,
     pub(crate) hub: HubView,
     pub(crate) certificates: Certificates,
     pub(crate) public_certificate: Arc<PublicCertificate>,
@@ -98,6 +100,7 @@ impl NodeStatus {
         let rollout = steps::rollout(&state, &sight);
         self.alerts.complete(HubStatus {
             alerts: Default::default(),
+            approvals: people::accounts::approval_status(&state, wire::clock::wall()),
             name: node.clone(),
             software: wire::version::HUB_SOFTWARE.to_owned(),
             commit: wire::version::commit().map(str::to_owned),
@@ -238,6 +241,7 @@ impl NodeStatus {
                 .map(NodeClock::wrong_clocks_s)
                 .unwrap_or_default(),
             cases_at_risk: self.cases.at_risk(),
+            late_audit_records: self.downlink.provisioning.sites_with_late_records(),
             limits: overview::limits::of_node(
                 self.downlink.sites.count_connected(),
                 self.downlink.limits.sites_max,
@@ -286,6 +290,7 @@ impl NodeStatus {
         let mut archive =
             serve::archive_status(vault.archive(), &self.disks.retention_status, &self.disks.scrub_status);
         archive.stopped = vault.poisoned().map(str::to_owned);
+        archive.outside_hours = self.footage_checks.outside_hours();
         let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
         let usage =
             StorageUsage::measure(vault.archive(), &self.disks.rules(), kept_bytes, wire::clock::wall());

@@ -210,7 +210,9 @@ async fn run_until(
 
     let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
     certificates.clone().watch(workers);
-    let registrar = Arc::new(JoinService::new(
+    let hub = HubView::new(&downlink, &quorum, &peers, &relay);
+    let surveyed = hub.clone();
+    let registrar = JoinService::new(
         node.config.clone(),
         quorum.clone(),
         issuers.clone(),
@@ -218,9 +220,11 @@ async fn run_until(
         accepted,
         node.gateways.clone(),
         node.camera_lists.clone(),
-    ));
+    );
+    let registrar = Arc::new(
+        registrar.knowing_footage(Box::new(move |site| surveyed.sites().with_footage.contains(site))),
+    );
     joining::start(context, &registrar, quic);
-    let hub = HubView::new(&downlink, &quorum, &peers, &relay);
     workers.keep_running(
         "sessions at other nodes",
         (peers.clone(), downlink.sites.clone()),

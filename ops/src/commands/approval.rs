@@ -135,7 +135,7 @@ fn describe(list: &ApprovalList) -> String {
     }
     let (mut table, clock) =
         (Table::with_heading(&["ID", "WHO", "CAMERAS", "FOOTAGE", "STATE", "REASON"]), Clock::system());
-    for ApprovalView { id, approval, .. } in &list.approvals {
+    for ApprovalView { id, approval, keeps_footage, .. } in &list.approvals {
         let request = &approval.request;
         let cameras =
             Vec::from_iter(request.cameras.iter().map(|camera| format!("{}/{camera}", request.site)));
@@ -147,7 +147,7 @@ fn describe(list: &ApprovalList) -> String {
                 "waits; would last {}",
                 human::duration(std::time::Duration::from_secs(request.lasts_s.into()))
             ),
-        };
+        } + if *keeps_footage { "" } else { "; its footage can expire" };
         table.row(
             [id, approval.user.as_str(), &cameras.join(" "), &footage, &state, &request.reason]
                 .map(|text| cell(clean(text))),

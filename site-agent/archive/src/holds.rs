@@ -143,14 +143,18 @@ impl SiteHolds {
         (inner.synced && inner.file.told).then(|| Digest::of(&inner.file.to_proto()))
     }
 
+    /// It leaves out the holds of requests for approval.
     pub fn status(&self) -> AgentHolds {
         let inner = self.inner.lock();
+        let listed = |holds: &[AgentHold]| {
+            holds.iter().filter(|hold| hold.id < wire::holds::REQUEST_HOLD_IDS_FROM).cloned().collect()
+        };
         AgentHolds {
             told: inner.file.told,
             revision: inner.file.revision,
             confirmed: inner.synced && inner.file.told,
-            holds: inner.file.holds.clone(),
-            left_of_other_histories: inner.file.left.clone(),
+            holds: listed(&inner.file.holds),
+            left_of_other_histories: listed(&inner.file.left),
             trouble: inner.trouble.clone(),
         }
     }

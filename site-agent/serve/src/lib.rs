@@ -38,7 +38,7 @@ pub use context::rtsp_state::{RtspAddresses, RtspState};
 pub use guard::audit_trail::is_posted_event;
 pub use guard::auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer_token, find_cookie, forbidden,
-    session_cookie,
+    only_root_under_four_eyes, session_cookie,
 };
 pub use guard::relayed::AuditedByOtherNode;
 pub use guard::rights::{Reach, needs, unlisted_get};

@@ -2,14 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use access::{Caller, Grant, Role, Scope, SecretHash, UserName};
+use access::{Caller, CameraPattern, Grant, Role, RoleLimits, Scope, SecretHash, UserName};
+use api::status::ReplayingTokens;
 use serde::Deserialize;
 use service::config::check::Validator;
-use service::config::values::Text;
-use wire::SiteId;
+use service::config::values::{Flag, Integer, Text};
+use wire::{SiteId, proto};
 
 /// Of each kind.
 const TOKENS_MAX: usize = 100;
+/// Of one watch token, as for a role at the hub.
+const CAMERAS_MAX: usize = 64;
+/// A year.
+const LAST_MINUTES_MAX: u64 = 365 * 24 * 60;
 
 #[derive(Deserialize, Default)]
 #[serde(expecting = "a section, [[event_token]]", default)]
@@ -24,6 +29,9 @@ pub(super) struct WatchTokenSection {
     name: Option<Text>,
     token_file: Option<Text>,
     sites: Option<Vec<Text>>,
+    cameras: Option<Vec<Text>>,
+    last_minutes: Option<Integer>,
+    live_only: Option<Flag>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,7 +45,7 @@ pub struct DeviceToken {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Purpose {
     PostEvents,
-    Watch(BTreeSet<SiteId>),
+    Watch(Grant),
 }
 
 impl DeviceToken {
@@ -49,8 +57,18 @@ impl DeviceToken {
         Some(match &token.purpose {
             // This daemon has nothing but the site.
             Purpose::PostEvents => with(&[]).posting_events(Some(Scope::All)),
-            Purpose::Watch(sites) => with(&[Grant::new(Role::Viewer, Scope::Sites(sites.clone()), false)]),
+            Purpose::Watch(grant) => with(std::slice::from_ref(grant)),
         })
+    }
+
+    /// For the hub, which knows whether recordings need an approval.
+    pub(crate) fn replaying(tokens: &[Self]) -> proto::WatchTokens {
+        let replaying = tokens.iter().filter(|token| match &token.purpose {
+            Purpose::PostEvents => false,
+            Purpose::Watch(grant) => grant.limits.last_minutes != Some(0),
+        });
+        let names = replaying.clone().take(ReplayingTokens::NAMES_MAX).map(|token| token.name.to_string());
+        proto::WatchTokens { replaying: replaying.count() as u32, names: names.collect() }
     }
 }
 
@@ -78,15 +96,49 @@ pub(super) fn check(
         let path = format!("event_token[{place}]");
         add(Stated { path, name, token_file, purpose: Purpose::PostEvents }, &mut tokens, check);
     }
-    for (place, WatchTokenSection { name, token_file, sites }) in watching.into_iter().enumerate() {
+    for (place, section) in watching.into_iter().enumerate() {
         let path = format!("watch_token[{place}]");
+        let WatchTokenSection { name, token_file, sites, cameras, last_minutes, live_only } = section;
         let sites = match sites {
             Some(sites) => watched_sites(&format!("{path}.sites"), &sites, check),
             None => own.into_iter().cloned().collect(),
         };
-        add(Stated { path, name, token_file, purpose: Purpose::Watch(sites) }, &mut tokens, check);
+        let limits = RoleLimits {
+            cameras: cameras.map(|cameras| watched_cameras(&format!("{path}.cameras"), &cameras, check)),
+            last_minutes: watched_minutes(&format!("{path}.last_minutes"), last_minutes, live_only, check),
+        };
+        let grant = Grant { limits, ..Grant::new(Role::Viewer, Scope::Sites(sites), false) };
+        add(Stated { path, name, token_file, purpose: Purpose::Watch(grant) }, &mut tokens, check);
     }
     tokens
+}
+
+fn watched_cameras(key: &str, cameras: &[Text], check: &mut Validator) -> BTreeSet<CameraPattern> {
+    if !(1..=CAMERAS_MAX).contains(&cameras.len()) {
+        check.problem(
+            key,
+            format!("must name 1 to {CAMERAS_MAX} cameras or patterns; leave it out for all cameras"),
+        );
+    }
+    let cameras = cameras.iter().enumerate();
+    cameras.filter_map(|(at, id)| check.parsed(&format!("{key}[{at}]"), &id.0, CameraPattern::new)).collect()
+}
+
+fn watched_minutes(
+    key: &str,
+    last_minutes: Option<Integer>,
+    live_only: Option<Flag>,
+    check: &mut Validator,
+) -> Option<u32> {
+    let minutes =
+        last_minutes.map(|minutes| check.integer(key, Some(minutes), 0, 0..=LAST_MINUTES_MAX) as u32);
+    if !check.flag(live_only, false) {
+        return minutes;
+    }
+    if minutes.is_some_and(|minutes| minutes > 0) {
+        check.problem(key, "contradicts live_only = true; remove one of them");
+    }
+    Some(0)
 }
 
 fn watched_sites(key: &str, sites: &[Text], check: &mut Validator) -> BTreeSet<SiteId> {
@@ -169,6 +221,28 @@ mod tests {
     }
 
     #[test]
+    fn a_watch_token_has_the_limits_of_its_section_and_is_reported_if_it_can_replay() {
+        let site = SiteId::new("shop-1").unwrap();
+        let now = wire::clock::wall();
+        let minute_ago = (now - std::time::Duration::from_secs(60), now);
+        // For the till and the office: whether it is watched live, and then whether it is replayed.
+        for (limits, seen, replaying) in [
+            ("", [Some(true), Some(true)], 1),
+            ("cameras = [\"Till-*\"]\nlast_minutes = 1", [Some(true), None], 1),
+            ("live_only = true", [Some(false), Some(false)], 0),
+            ("last_minutes = 0", [Some(false), Some(false)], 0),
+        ] {
+            let tokens =
+                load(SECRET, &format!("[[watch_token]]\nname = \"wall\"\ntoken_file = \"t\"\n{limits}"))
+                    .unwrap();
+            let caller = DeviceToken::caller(&tokens, SECRET).unwrap();
+            let replays = |camera| Some(caller.sight(Right::View, &site, camera, now)?.covers(minute_ago));
+            assert_eq!(["till-1", "office"].map(replays), seen, "{limits}");
+            assert_eq!(DeviceToken::replaying(&tokens).replaying, replaying, "{limits}");
+        }
+    }
+
+    #[test]
     fn a_watch_token_views_its_sites_and_does_nothing_else() {
         let wall = "[[watch_token]]\nname = \"wall\"\ntoken_file = \"t\"\n";
         let caller = |sections: &str| DeviceToken::caller(&load(SECRET, sections).unwrap(), SECRET).unwrap();
@@ -181,6 +255,10 @@ mod tests {
         }
         for (more, cause) in [
             ("sites = []", "is empty"),
+            ("cameras = []", "1 to 64 cameras"),
+            ("cameras = [\"shop-1/till\"]", "cameras[0]"),
+            ("last_minutes = 9999999999", "must be from 0"),
+            ("last_minutes = 5\nlive_only = true", "contradicts"),
             ("sites = [\"Shop 2\"]", "sites[0]"),
             ("[[event_token]]\nname = \"till\"\ntoken_file = \"t\"", "same token"),
         ] {

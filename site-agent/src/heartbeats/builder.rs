@@ -18,7 +18,7 @@ use wire::proto::RecordingState;
 use wire::time::ClockOffset;
 use wire::{OriginId, StreamId, proto};
 
-use crate::config::SiteConfig;
+use crate::config::{DeviceToken, RunningConfig, SiteConfig};
 
 /// One in so many heartbeats carries the outlook.
 const OUTLOOK_EVERY: u64 = 7;
@@ -55,6 +55,8 @@ pub struct HeartbeatBuilder {
     listener: SiteListener,
     updates: Option<watch::Receiver<proto::UpdateReadiness>>,
     retention: Option<Arc<dyn Fn() -> proto::AppliedRetention + Send + Sync>>,
+    /// For the watch tokens, which a reload changes.
+    running_config: Option<RunningConfig>,
 }
 
 /// The parts of a heartbeat that depend on earlier messages of the hub.
@@ -93,6 +95,7 @@ impl HeartbeatBuilder {
             listener,
             updates,
             retention: None,
+            running_config: None,
         }
         .with_cameras(&config.cameras)
     }
@@ -133,6 +136,10 @@ impl HeartbeatBuilder {
         applied: impl Fn() -> proto::AppliedRetention + Send + Sync + 'static,
     ) -> Self {
         Self { retention: Some(Arc::new(applied)), ..self }
+    }
+
+    pub(crate) fn with_watch_tokens_of(self, config: RunningConfig) -> Self {
+        Self { running_config: Some(config), ..self }
     }
 
     /// The first message of a connection.
@@ -218,6 +225,8 @@ impl HeartbeatBuilder {
             https: self.listener.https,
             line: self.uplink.line(),
             retention: self.retention.as_ref().map(|applied| applied()),
+            watch_tokens: (self.running_config.as_ref())
+                .map(|config| DeviceToken::replaying(&config.now().device_tokens)),
             complete_since_us: Some(outlook.complete_since.0),
             updates: self.updates.as_ref().map(|readiness| *readiness.borrow()).unwrap_or_default().into(),
         })

@@ -13,7 +13,7 @@ use wire::UnixMicros;
 use super::disk_full::{Disk, causes, verify};
 
 /// Half a megabyte a second, so that the smallest allowed retention limit holds 20 s.
-fn large(id: &str) -> CameraPlan {
+pub(super) fn large(id: &str) -> CameraPlan {
     CameraPlan { spec: "codec=h264,size=640x360,kbit=4000".to_owned(), ..camera(id) }
 }
 
@@ -171,7 +171,7 @@ fn await_states(scene: &Scene, states: &[&str]) -> anyhow::Result<()> {
 }
 
 /// Waits until all of a camera's footage in a range has expired.
-fn await_freed(
+pub(super) fn await_freed(
     scene: &Scene,
     side: Side,
     camera: &str,
@@ -187,7 +187,11 @@ fn await_freed(
 }
 
 /// Checks that the held camera has no gap in the range.
-fn ensure_no_gap(scene: &Scene, side: Side, range: (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
+pub(super) fn ensure_no_gap(
+    scene: &Scene,
+    side: Side,
+    range: (UnixMicros, UnixMicros),
+) -> anyhow::Result<()> {
     let coverage = scene.coverage(side, 0, "till-1", range)?;
     ensure!(coverage["gaps_s"] == 0.0 && coverage["recorded_s"] != 0.0, "{side:?}: {coverage:#}");
     Ok(())

@@ -1,7 +1,8 @@
 //! A site's state as the API shows it.
 
 use api::status::{
-    AppliedLimit, AppliedRetention, DuplicateAgent, ReportedStream, SiteLink, SiteListener, SiteOutlook,
+    AppliedLimit, AppliedRetention, DuplicateAgent, ReplayingTokens, ReportedStream, SiteLink, SiteListener,
+    SiteOutlook,
 };
 use api::updates::UpdateReadiness;
 use sender::storage::DAY_S;
@@ -20,6 +21,7 @@ pub(super) fn outlook(reported: &proto::Outlook) -> SiteOutlook {
         storage_days: reported.storage_left_s.map(|seconds| seconds as f64 / DAY_S),
         first_loss_us: reported.first_loss_us.map(UnixMicros).filter(|at| at.is_plausible()),
         retention: reported.retention.as_ref().map(retention),
+        replaying_tokens: reported.watch_tokens.as_ref().map(replaying_tokens),
         backlog_bytes: Some(reported.backlog_bytes),
         only_at_site_bytes: reported.only_at_site_bytes,
         also_at_hub_bytes: reported.also_at_hub_bytes,
@@ -82,6 +84,12 @@ impl From<SiteState> for SiteLink {
     }
 }
 
+fn replaying_tokens(reported: &proto::WatchTokens) -> ReplayingTokens {
+    let names = reported.names.iter().take(ReplayingTokens::NAMES_MAX);
+    let names = names.filter_map(|name| Some(access::UserName::new(name).ok()?.to_string()));
+    ReplayingTokens { count: reported.replaying, names: names.collect() }
+}
+
 fn retention(reported: &proto::AppliedRetention) -> AppliedRetention {
     let name = |text: &String| wire::id::check_slug(text).is_ok().then(|| text.clone());
     let limit = |one: &proto::AppliedLimit| {
@@ -96,6 +104,7 @@ fn retention(reported: &proto::AppliedRetention) -> AppliedRetention {
         floor_s: reported.floor_s.min(CENTURY_S),
         delay_s: reported.delay_s.min(CENTURY_S),
         limits: reported.limits.iter().take(LIMITS_MAX).filter_map(limit).collect(),
+        room_s: reported.room_s.map(|room| room.min(CENTURY_S)),
         oldest_us: reported.oldest_us.map(wire::UnixMicros),
         waiting_keep_s: (reported.waiting_keep_s > 0).then_some(reported.waiting_keep_s.min(CENTURY_S)),
     }

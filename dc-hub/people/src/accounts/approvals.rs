@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{
-    AccountCommand, AccountRefusal, Accounts, Approval, ApprovalCommand, ApprovalRequest, Caller, Right,
-    UserName,
+    AccountCommand, AccountRefusal, Approval, ApprovalCommand, ApprovalRequest, Caller, Right, UserName,
 };
 use api::Outcome;
 use api::accounts::{ApprovalId, ApprovalList, ApprovalView, Approver, Changed};
@@ -14,6 +13,7 @@ use api::status::human;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use cluster::sharing;
+use decide::control::{ControlState, LogFormat};
 use serve::{ApiError, Audited, DryRun, ErrorKind, FootageSurvey, Reach, forbidden, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -38,13 +38,14 @@ pub(super) fn routes() -> OpenApiRouter<Arc<AccountService>> {
 /// Your requests to see recordings, and those that you approve or audit
 #[utoipa::path(get, path = "/approvals", tag = "accounts", responses((status = 200, body = ApprovalList)))]
 async fn list_approvals(State(service): App, Extension(caller): Extension<Caller>) -> Json<ApprovalList> {
-    let accounts = service.log.state().accounts().clone();
+    let state = service.log.state();
+    let accounts = state.accounts();
     let approver = |user: &UserName| Approver {
         user: user.clone(),
         obstacle: accounts.check_approver(user, None).err().map(|why| why.to_string()),
     };
     let mut approvals =
-        Vec::from_iter(accounts.approvals(wall()).filter_map(|one| view(&accounts, &caller, one)));
+        Vec::from_iter(accounts.approvals(wall()).filter_map(|one| view(&state, &caller, one)));
     approvals.sort_by_key(|view| (view.approval.approved_by.is_some(), view.approval.ends_us));
     Json(ApprovalList {
         required_for: accounts.approval_required(),
@@ -54,22 +55,26 @@ async fn list_approvals(State(service): App, Extension(caller): Extension<Caller
 }
 
 /// `None` if it is none of the caller's business.
-fn view(accounts: &Accounts, caller: &Caller, (id, approval): (&String, &Approval)) -> Option<ApprovalView> {
-    let (user, site) = (person(caller).ok(), &approval.request.site);
-    let is_own = user.as_ref() == Some(&approval.user);
-    let is_approver = user.is_some_and(|user| accounts.check_approver(&user, Some(site)).is_ok());
+fn view(state: &ControlState, caller: &Caller, (id, approval): (&String, &Approval)) -> Option<ApprovalView> {
+    let site = &approval.request.site;
+    let is_own = person(caller).is_ok_and(|user| user == approval.user);
+    // The caller's own accounts may be older than `state`.
+    let is_approver =
+        person(caller).is_ok_and(|user| state.accounts().check_approver(&user, Some(site)).is_ok());
     let may_end = is_own || is_approver || caller.has_right_globally(Right::Administer);
     (may_end || caller.may(Right::Audit, site)).then(|| ApprovalView {
         id: id.clone(),
         approval: approval.clone(),
         may_approve: is_approver && !is_own && approval.approved_by.is_none(),
         may_end,
+        keeps_footage: state.keeps_requested(site, id),
     })
 }
 
 /// Ask to see recordings
 ///
-/// An approval adds this period to what your role shows. It adds no camera, and not the right to export.
+/// An approval adds this period to what your role shows. It adds no camera, and not the right to export. The footage is kept
+/// beyond its retention meanwhile; without an approval, at most 240 hours for one account, with all cameras added up.
 #[utoipa::path(
     post,
     path = "/approvals",
@@ -97,11 +102,35 @@ async fn ask_for_approval(
         return Err(ApiError::new(ErrorKind::Refused, detail));
     }
     let id = format!("{:08x}", wire::clock::seed() >> 32);
-    let answer = outcome(dry_run, (&id, &user, &request), "waits for an approver");
-    service
-        .change_unless(dry_run, AccountCommand::Approvals(ApprovalCommand::Ask { id, user, request }))
-        .await?;
-    Ok(answer)
+    let ask = ApprovalCommand::Ask { id: id.clone(), user: user.clone(), request: request.clone() };
+    begin_keeping_footage(&service, dry_run).await?;
+    service.change_unless(dry_run, AccountCommand::Approvals(ask)).await?;
+    let state = service.log.state();
+    let mut caveats = Vec::new();
+    if !state.accounts().has_approver_for(&user, &request.site) {
+        caveats.push("nobody can approve it at present");
+    }
+    if !dry_run.is_set() && !state.keeps_requested(&request.site, &id) {
+        caveats.push(match state.format() < LogFormat::REQUEST_HOLDS {
+            true => "its footage can expire meanwhile, since not all hub nodes are updated",
+            false => "its footage can expire meanwhile, since it is more than is kept without an approval",
+        });
+    }
+    let waits = match caveats.is_empty() {
+        true => "waits for an approver".to_owned(),
+        false => format!("waits for an approver ({})", caveats.join("; ")),
+    };
+    Ok(outcome(dry_run, (&id, &user, &request), &waits))
+}
+
+/// While a node of 0.5.0 shares the log, requests work without keeping their footage.
+async fn begin_keeping_footage(service: &AccountService, dry_run: DryRun) -> Result<(), AccountError> {
+    let is_due = service.log.state().format() < LogFormat::REQUEST_HOLDS
+        && service.log.do_all_members_read(LogFormat::REQUEST_HOLDS);
+    if is_due && !dry_run.is_set() {
+        service.change(AccountCommand::Approvals(ApprovalCommand::KeepFootage)).await?;
+    }
+    Ok(())
 }
 
 fn checked(request: ApprovalRequest, caller: &Caller) -> Result<ApprovalRequest, ApiError> {
@@ -143,9 +172,14 @@ async fn approve(
     Extension(caller): Extension<Caller>,
     Path(id): Path<String>,
 ) -> Result<Audited<ApprovalId>, ApiError> {
-    let (by, accounts) = (person(&caller)?, current(&service).await?);
-    accounts.check_approver(&by, None).map_err(|why| ApiError::new(ErrorKind::Forbidden, why.to_string()))?;
-    let Approval { user, request, .. } = find(&accounts, &caller, &id)?.approval;
+    let by = person(&caller)?;
+    let state = current(&service).await?;
+    state
+        .accounts()
+        .check_approver(&by, None)
+        .map_err(|why| ApiError::new(ErrorKind::Forbidden, why.to_string()))?;
+    let Approval { user, request, .. } = find(&state, &caller, &id)?.approval;
+    begin_keeping_footage(&service, dry_run).await?;
     let answer = outcome(dry_run, (&id, &user, &request), "is approved");
     service.change_unless(dry_run, AccountCommand::Approvals(ApprovalCommand::Approve { id, by })).await?;
     Ok(answer)
@@ -202,14 +236,14 @@ async fn confirm_approver(
 }
 
 /// The request may just have been made at another node.
-async fn current(service: &AccountService) -> Result<Arc<Accounts>, AccountError> {
-    Ok(sharing::current(&service.log).await?.accounts().clone())
+async fn current(service: &AccountService) -> Result<Arc<ControlState>, AccountError> {
+    Ok(sharing::current(&service.log).await?)
 }
 
-fn find(accounts: &Accounts, caller: &Caller, id: &str) -> Result<ApprovalView, ApiError> {
-    let found = accounts.approvals(wall()).find(|(other, _)| *other == id);
+fn find(state: &ControlState, caller: &Caller, id: &str) -> Result<ApprovalView, ApiError> {
+    let found = state.accounts().approvals(wall()).find(|(other, _)| *other == id);
     found
-        .and_then(|found| view(accounts, caller, found))
+        .and_then(|found| view(state, caller, found))
         .ok_or_else(|| ApiError::not_found(AccountRefusal::UnknownApproval.to_string()))
 }
 

@@ -3,6 +3,7 @@
 //! Accounts are in the control log (`ControlState::accounts`), so every node knows them. Checking a session or a
 //! token needs no other node; changes need a majority, and so does using up the code of a second factor.
 
+mod approval_status;
 mod approvals;
 mod bindings;
 mod claims;
@@ -33,6 +34,7 @@ use serve::{Authenticator, Credentials, DryRun, Exports, Token, WorkError, WorkQ
 use utoipa_axum::router::OpenApiRouter;
 use wire::UnixMicros;
 
+pub use approval_status::approval_status;
 use provider::Provider;
 
 /// Each takes 19 MiB of memory and tens of milliseconds of a processor.

@@ -130,6 +130,18 @@ async fn end_silence(
     answer(found, message)
 }
 
+/// Whether it shows that somebody has asked to see recordings.
+fn tells_of_request(silence: &Silence) -> bool {
+    silence.problem.is_some()
+        && silence.site.is_some()
+        && silence.kind.is_some_and(|kind| kind.is_of_approvals())
+}
+
+fn oversees(caller: &Caller, silence: &Silence) -> bool {
+    let site = silence.site.as_ref().and_then(|site| wire::SiteId::new(site).ok());
+    site.is_some_and(|site| caller.oversees_requests(&site))
+}
+
 impl SilenceApi {
     pub fn new(alerts: &Alerts, status: StatusSource, release: Release) -> Arc<Self> {
         let additions = Queue::new("requests for silences", ADDING_MAX, WAITING_MAX).for_one_caller(1);
@@ -148,6 +160,9 @@ impl SilenceApi {
         in_force
             .map(|stored| stored.silence)
             .filter(|silence| may(caller, Right::View, silence.site.as_deref()))
+            .filter(|silence| {
+                !tells_of_request(silence) || silence.by == caller.name() || oversees(caller, silence)
+            })
     }
 
     async fn look(&self) -> Result<api::status::HubStatus, ApiError> {

@@ -22,6 +22,9 @@ use wire::text::format_error_chain;
 
 use super::voters;
 
+/// Whether any node has footage of a site. After a restore, the control log may not know that site.
+type HasFootage = Box<dyn Fn(&wire::SiteId) -> bool + Send + Sync>;
+
 pub struct JoinService {
     pub(super) config: RunningConfig,
     pub(super) quorum: Quorum,
@@ -31,6 +34,7 @@ pub struct JoinService {
     pub(super) accepted: Option<Arc<StandbyConfigStore>>,
     pub(super) gateways: Arc<Gateways>,
     pub(super) camera_lists: Arc<CameraLists>,
+    pub(super) has_footage: HasFootage,
     /// Refused tokens, by address.
     pub(super) attempts: Mutex<FailedAttempts>,
 }
@@ -55,8 +59,14 @@ impl JoinService {
             accepted,
             gateways,
             camera_lists,
+            has_footage: Box::new(|_| false),
             attempts: Mutex::default(),
         }
+    }
+
+    #[must_use]
+    pub fn knowing_footage(self, has_footage: HasFootage) -> Self {
+        Self { has_footage, ..self }
     }
 
     pub(super) fn log(&self) -> &ControlLog {

@@ -5,6 +5,7 @@
 //! | `join_service` | what the others share: the issuers and the control log |
 //! | `tokens` | the API with which administrators create tokens |
 //! | `gateways` | the same for camera gateways, and their revocation |
+//! | `four_eyes` | the machines that only root may invite while footage needs a second person |
 //! | `redeem` | the API with which machines use them |
 //! | `handover` | the cameras and passwords that a site's next machine gets |
 //! | `hub_names` | the names that all nodes' HTTPS certificates have |
@@ -12,6 +13,7 @@
 //! | `voters` | makes nodes that have joined voters |
 //! | [`networks`] | the address ranges of cameras that administrators have allowed |
 
+mod four_eyes;
 mod gateways;
 mod handover;
 mod hub_names;

@@ -63,7 +63,7 @@ async fn join(
     let who = format!("join token for {}", token.invitation.name());
     let reject = |why: String| registrar.reject(client, why).with_user(&who);
     // Before the token is spent, and so that useless requests don't reach the control log.
-    check(&token, &request).map_err(reject)?;
+    check(&token, &request).and_then(|()| registrar.check_inviter_again(&token)).map_err(reject)?;
     public_key_from_csr(&request.signing_request)
         .map_err(|error| ApiError::invalid("signing_request", error))?;
     let (relay, signer) = (registrar.issuers.relay(), registrar.issuers.signer().await.map_err(refused)?);
@@ -131,6 +131,10 @@ impl JoinService {
         let key = public_key_from_csr(&request.signing_request).map_err(not_signed)?;
         let issuer = self.issuers.own().and_then(|own| own.context("the issuer has just been revoked"));
         let issuer = issuer.map_err(not_signed)?;
+        // The node that was asked may be of 0.5.0, which doesn't check this.
+        if let Some(token) = self.log().state().joins().token(hash) {
+            self.check_inviter_again(token).map_err(RedeemFailure::Token)?;
+        }
         let used = sharing::commit(self.log(), ControlCommand::Join(JoinCommand::UseToken(hash))).await;
         let state = used.map_err(|error| match error {
             ShareError::Refused(why) => RedeemFailure::Token(why.to_string()),

@@ -117,6 +117,8 @@ async fn create_site_token(
 ) -> Done<CreatedJoinToken> {
     let invitation = site_invitation(&registrar, &request)?;
     let site = invitation.site.clone();
+    let invitation = Invitation::Site(invitation);
+    registrar.check_inviter(&caller, &invitation)?;
     let set_networks = networks::set_command(site.clone(), &request.camera_networks)?;
     let draft = TokenDraft::new(&registrar, &request.options, &caller, &origin).await?;
     let mut notes = Vec::new();
@@ -142,7 +144,7 @@ async fn create_site_token(
              camera_networks in the fleet file."
         ));
     }
-    let created = draft.commit(&registrar, dry_run, Invitation::Site(invitation), notes).await?;
+    let created = draft.commit(&registrar, dry_run, invitation, notes).await?;
     if !request.camera_networks.is_empty() {
         registrar.commit_or_dry_run(dry_run, set_networks).await?;
     }
@@ -223,6 +225,7 @@ async fn create_node_token(
     }
     let role = if request.witness { NodeRole::Witness } else { NodeRole::Full };
     let invitation = Invitation::Node(NodeInvitation { name, address: address.to_string(), role });
+    registrar.check_inviter(&caller, &invitation)?;
     let note = (!request.witness).then(|| {
         format!(
             "Once it is a voter, run `holdfast node grant-issuer {} --root-key FILE`, so that machines can join and \

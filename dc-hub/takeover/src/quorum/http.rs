@@ -6,7 +6,7 @@ use std::sync::Arc;
 use access::{Caller, Right};
 use api::control::{
     CapacityPlan, ControlLogBackup, ControlState, DeletionBody, DrainProgress, NodeFailures, NodeRequest,
-    NodeRequestBody, NodeRequestOutcome, RequestOutcome, SiteExplanation, SiteRequestBody,
+    NodeRequestBody, NodeRequestOutcome, RequestOutcome, SiteExplanation, SiteRequest, SiteRequestBody,
 };
 use api::status::ExposedCameraPasswords;
 use axum::extract::{Path, Query, State};
@@ -105,6 +105,9 @@ async fn change_site(
     if asked.request.is_for_administrators() && !caller.may(Right::Administer, &site) {
         return Err(serve::forbidden(&caller, &format!("administer site {site}")));
     }
+    if matches!(asked.request, SiteRequest::AllowRestore { .. }) {
+        serve::only_root_under_four_eyes(&caller, &format!("let the machine of {site} fetch its footage"))?;
+    }
     asked.by = caller.acting_as(&asked.by);
     answer(quorum.handle_site_request(&site, asked).await)
 }
@@ -187,6 +190,10 @@ async fn change_nodes(
     Extension(issuers): Extension<Arc<Issuers>>,
     Json(mut asked): Json<NodeRequestBody>,
 ) -> Done<NodeRequestOutcome> {
+    // A node that was removed still has its certificate.
+    if matches!(asked.request, NodeRequest::Add { .. }) {
+        serve::only_root_under_four_eyes(&caller, "add a hub node")?;
+    }
     asked.by = caller.acting_as(&asked.by);
     let revoked = if let NodeRequest::Revoke { name, .. } = &asked.request {
         Some(issuers.of_node(name))

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use access::{Caller, Right};
+use api::status::ProblemKind;
 use axum::response::sse::Event;
 use parking_lot::Mutex;
 use serde::Deserialize;
@@ -56,6 +57,7 @@ pub(crate) enum Audience {
     /// With the camera that it is about.
     Viewers(SiteId, Option<String>),
     SiteAdministrators(SiteId),
+    OverseersOfRequests(SiteId),
     ViewersOfAllSites,
     Exporter(ExportOwner),
     Administrators,
@@ -121,6 +123,11 @@ impl Audience {
     /// A topic that isn't listed is for administrators, so that a new one is never open by mistake.
     fn of(topic: &str, value: &Value) -> Self {
         match (topic, value["site"].as_str().and_then(|site| SiteId::new(site).ok())) {
+            ("problem", Some(site))
+                if ProblemKind::deserialize(&value["kind"]).is_ok_and(ProblemKind::is_of_approvals) =>
+            {
+                Self::OverseersOfRequests(site)
+            }
             ("site" | "camera" | "problem" | "hold" | "fetch" | "drill" | "authority", Some(site)) => {
                 Self::Viewers(site, value["camera"].as_str().map(str::to_owned))
             }
@@ -138,6 +145,7 @@ impl Audience {
         match self {
             Self::Everybody => true,
             Self::SiteAdministrators(site) => caller.may(Right::Administer, site),
+            Self::OverseersOfRequests(site) => caller.oversees_requests(site),
             Self::Viewers(site, None) => caller.may(Right::View, site),
             Self::Viewers(site, Some(camera)) => caller.may_at_camera(Right::View, site, camera),
             Self::ViewersOfAllSites => caller.has_right_globally(Right::View),
@@ -154,6 +162,19 @@ mod tests {
     fn things(values: &[(&str, u32)]) -> BTreeMap<String, Value> {
         let thing = |(id, value): &(&str, u32)| ((*id).to_owned(), json!({ "site": id, "value": value }));
         values.iter().map(thing).collect()
+    }
+
+    #[test]
+    fn the_viewers_of_a_site_are_not_told_that_a_request_waits() {
+        let is_told = |role, kind: &str| {
+            let caller =
+                Caller::new("vic", &[access::Grant::new(role, access::Scope::All, false)], Arc::default());
+            Audience::of("problem", &json!({ "site": "shop-1", "kind": kind })).includes(&caller)
+        };
+        assert!(is_told(access::Role::Viewer, "not_recorded"));
+        for kind in ["approval_waits", "no_approver"] {
+            assert!(!is_told(access::Role::Operator, kind) && is_told(access::Role::Auditor, kind), "{kind}");
+        }
     }
 
     #[test]

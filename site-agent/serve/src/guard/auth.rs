@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::{Caller, Right};
+use access::{ApprovalRequired, Caller, Right};
 use axum::RequestExt;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::{HeaderMap, Method, header};
@@ -195,6 +195,20 @@ impl Need {
 pub fn forbidden(caller: &Caller, what: &str) -> ApiError {
     let detail = format!("{} may not {what}; an administrator can change that", caller.name());
     ApiError::new(ErrorKind::Forbidden, detail)
+}
+
+/// Guards whatever lets a machine get at recordings, since root on that machine needs no approval. `what` is the deed.
+pub fn only_root_under_four_eyes(caller: &Caller, what: &str) -> Result<(), ApiError> {
+    // It is `Nothing` for whoever has a node's own token.
+    if caller.approval_required() == ApprovalRequired::Nothing {
+        return Ok(());
+    }
+    let detail = format!(
+        "{} may not {what} while [approvals] requires a second person, since root on that machine would need none: run \
+         this as root on a hub node, without being signed in",
+        caller.name()
+    );
+    Err(ApiError::new(ErrorKind::Forbidden, detail))
 }
 
 fn unauthorized(shown: bool) -> Response {

@@ -100,6 +100,7 @@ async fn with_status<T: Serialize>(
         }
         // That a camera is covered or turned is one of its events.
         let is_known = |problem: &Problem| match (problem.site.as_ref().map(SiteId::new), &problem.camera) {
+            (Some(Ok(site)), _) if problem.kind.is_of_approvals() => caller.oversees_requests(&site),
             (Some(Ok(site)), Some(camera)) if caller.is_limited() => {
                 caller.may_at_camera(Right::View, &site, camera)
             }
@@ -178,5 +179,6 @@ pub fn archive_status(
         retention: retention.snapshot(),
         scrub: scrub.snapshot(),
         storage: None,
+        outside_hours: Vec::new(),
     }
 }

@@ -1,6 +1,7 @@
 //! What a data-protection officer asks for.
 
 mod encryption;
+mod four_eyes;
 mod hours;
 mod officer;
 mod sight;

@@ -1,4 +1,5 @@
 //! Limited accounts try every operation of the API on a camera and a time that aren't theirs. A new operation needs a rule here.
+//! Then recordings need an approval, and every kind of caller tries for the past.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -16,6 +17,7 @@ use tungstenite::client::IntoClientRequest;
 use wire::UnixMicros;
 use wire::clock::wall;
 
+use super::four_eyes::{await_problems, require_approvals};
 use super::{Sent, marked};
 use crate::e2e::pair_view::{PASSWORD, access_code, log_in, sign_in};
 use crate::e2e::rtsp_rights::describe;
@@ -219,6 +221,7 @@ fn try_everything(minutes: u64) {
         wait_until("it is old enough", PATIENCE * 2, || Ok(wall().since(range.1).as_secs() > 60 * minutes))?;
 
         let rig = &scene.rig;
+        let mut targets = Vec::new();
         for (place, root) in [("hub", rig.hub()?), ("site", rig.site(0)?), ("partner", rig.site(1)?)] {
             let target = Target::at(scene, &root, range).context(place)?;
             // A partner has no events.
@@ -250,9 +253,86 @@ fn try_everything(minutes: u64) {
                 };
                 client.download(&own).map(drop).with_context(|| format!("{user} at the {place}"))?;
             }
+            targets.push(target);
         }
-        grants.iter().try_for_each(|(user, grant)| try_streams(scene, &rtsp, (user, grant.clone()), range))
+        grants
+            .iter()
+            .try_for_each(|(user, grant)| try_streams(scene, &rtsp, (user, grant.clone()), range))?;
+        try_four_eyes(scene, &rtsp, &targets)
     });
+}
+
+/// Only a daemon's own token and a watch token without limits get the past, and the status names the latter. `targets` are
+/// those of the hub, the site and the partner. `four_eyes.rs` tries the machines that can be invited.
+fn try_four_eyes(scene: &mut Scene, rtsp: &RtspServer, targets: &[Target]) -> anyhow::Result<()> {
+    let [at_hub, at_site, at_partner] = targets else { bail!("three targets are needed") };
+    require_approvals(&scene.rig.hubs[0])?;
+    let code = access_code(scene, "manager", json!({ "role": "administrator", "export": true }), 0)?;
+    let scene = &*scene;
+    let hub = &scene.rig.hubs[0];
+    let with = |daemon: &Daemon, secret: &str| {
+        let file = scene.file(&format!("secret-{:x}", wire::clock::seed()));
+        std::fs::write(&file, secret)?;
+        Client::open_with_ca(&daemon.url(), &file, PATIENCE, &scene.rig.authority())
+    };
+    let secret = |created: Value| anyhow::Ok(created["token"].as_str().context("no token")?.to_owned());
+    let everything = json!([{ "role": "administrator", "scope": "all", "export": true }]);
+    // An account may have the name that the audit log gives to a node's own token.
+    hub.post("/users", &json!({ "user": "root", "password": PASSWORD, "grants": everything }))?;
+    let program =
+        secret(hub.post("/tokens", &json!({ "name": "program", "days": 1, "grants": everything }))?)?;
+    let till = json!({ "name": "till", "days": 1, "grants": [], "posts_events": "all" });
+    let mut callers = vec![
+        ("an administrator", log_in(scene, &hub.url(), "root", PASSWORD)?, at_hub),
+        ("a site's administrator", log_in(scene, &hub.url(), "manager", PASSWORD)?, at_hub),
+        ("an administrator's API token", with(hub, &program)?, at_hub),
+        ("a till's API token", with(hub, &secret(hub.post("/tokens", &till)?)?)?, at_hub),
+        ("a join token", with(hub, &secret(hub.post("/join-tokens", &json!({ "site": "new" }))?)?)?, at_hub),
+        (
+            "a site's own token",
+            with(hub, &std::fs::read_to_string(scene.rig.sites[0].token_file())?)?,
+            at_hub,
+        ),
+        ("an access code", log_in(scene, &scene.rig.site_http(0), "manager", &code)?, at_site),
+        ("an access code at the partner", sign_in(scene, "manager", &code)?, at_partner),
+    ];
+    let mut unlimited = Vec::new();
+    for (shop, target) in scene.rig.sites.iter().zip([at_site, at_partner]) {
+        let add = |kind: &str, name: &str, more: &str| {
+            let secret = format!("{name}-{:032x}", wire::clock::seed());
+            std::fs::write(shop.config.with_file_name(name), &secret)?;
+            shop.change(|text| {
+                format!("{text}\n[[{kind}]]\nname = \"{name}\"\ntoken_file = \"{name}\"\n{more}\n")
+            })?;
+            with(shop, &secret)
+        };
+        let watching =
+            |name, limit: &str| add("watch_token", name, &format!("sites = [\"shop-a\"]\n{limit}"));
+        let wall = watching("wall", "live_only = true")?;
+        callers.push(("a watch token for the tills", watching("tills", "cameras = [\"till-*\"]")?, target));
+        callers.push(("an event token", add("event_token", "door", "")?, target));
+        unlimited.push((watching("vms", "")?, target));
+        shop.signal("HUP")?;
+        eventually("the wall watches", PATIENCE, || wall.download(&format!("{OFFICE}/still")).map(drop))?;
+        callers.push(("a live-only watch token", wall, target));
+    }
+    for (kind, client, target) in &callers {
+        let mut open = target.sweep(client, Some(&format!("{REVEALING} {REFUSING}")))?;
+        open.retain(|found| !found.contains("token is invalid"));
+        ensure!(open.is_empty(), "{kind}: {open:?}");
+    }
+    let (from, to) = at_hub.range;
+    let replay = describe(rtsp, Some(&program), &format!("shop-a/office/main?from={}&to={}", from.0, to.0))?;
+    ensure!(!replay.contains(" 200 "), "an administrator's API token replays over RTSP");
+    for (client, target) in &unlimited {
+        ensure!(
+            target.sweep(client, Some("getSegment"))?.len() == 1,
+            "a token without limits must work as released"
+        );
+    }
+    let named =
+        Vec::from_iter(scene.rig.sites.iter().map(|shop| format!("tokens tills, vms of {} replay", shop.id)));
+    await_problems(&scene.rig.hub()?, "watch_token_unlimited", &[&named[0], &named[1]])
 }
 
 /// Only the hub's tokens can be limited, and RTSP takes nothing but tokens.

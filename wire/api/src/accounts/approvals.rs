@@ -28,6 +28,10 @@ pub struct ApprovalView {
     /// Whether it waits, and you can approve it.
     pub may_approve: bool,
     pub may_end: bool,
+    /// Whether its footage is kept beyond the retention until `ends_us`.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub keeps_footage: bool,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -73,6 +73,7 @@ impl HubStatus {
             store: _,
             control_log: _,
             alerts: _,
+            approvals: _, // never sent
             nodes: _,
             versions: _,
             single_copy: _,

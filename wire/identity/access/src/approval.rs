@@ -67,6 +67,11 @@ impl Approval {
     pub(crate) fn waiting(user: UserName, request: ApprovalRequest, now: UnixMicros) -> Self {
         Self { user, request, approved_by: None, ends_us: now + WAIT_MAX }
     }
+
+    /// When it was asked for. `None` once it is approved.
+    pub fn waits_since(&self) -> Option<UnixMicros> {
+        self.approved_by.is_none().then(|| self.ends_us - WAIT_MAX)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,4 +97,6 @@ pub enum ApprovalCommand {
     End {
         id: String,
     },
+    /// Changes no account. It raises the control log to the format in which requests keep their footage.
+    KeepFootage,
 }

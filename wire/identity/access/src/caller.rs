@@ -8,6 +8,7 @@ use wire::{SiteId, UnixMicros};
 use crate::accounts::Accounts;
 use crate::approval::{Approval, ApprovalRequired};
 use crate::grant::{Grant, Right, Role, Scope};
+use crate::name::UserName;
 use crate::principal::{LOCAL_NAME, Principal};
 use crate::secret::SecretHash;
 use crate::session::Session;
@@ -171,6 +172,17 @@ impl Caller {
 
     pub fn has_approvers(&self) -> bool {
         !self.accounts.approval_rules().is_empty()
+    }
+
+    /// Whether it can approve requests about this site.
+    pub fn approves_at(&self, site: &SiteId) -> bool {
+        let user = self.name.as_deref().and_then(|name| UserName::new(name).ok());
+        user.is_some_and(|user| self.accounts.check_approver(&user, Some(site)).is_ok())
+    }
+
+    /// Whether it may know what other people have asked to see of this site.
+    pub fn oversees_requests(&self, site: &SiteId) -> bool {
+        self.approves_at(site) || self.may(Right::Audit, site)
     }
 
     /// False if the caller may view all times of all cameras at each of its sites.

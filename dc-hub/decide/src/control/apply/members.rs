@@ -256,6 +256,7 @@ fn new_site(spec: &SiteSpec, epoch: Epoch) -> SiteRecord {
         last_passed_drill: None,
         holds: BTreeMap::new(),
         spared_holds: BTreeMap::new(),
+        request_holds: BTreeMap::new(),
         holds_revision: 0,
         past_standbys: BTreeSet::new(),
         log_ins_since: None,

@@ -12,6 +12,7 @@ mod join;
 mod keepers;
 mod members;
 mod newer;
+mod request_holds;
 mod restore;
 mod review;
 mod rounds;
@@ -155,6 +156,7 @@ impl ControlState {
             }
             ControlCommand::Accounts(command) => {
                 Arc::make_mut(&mut self.accounts).apply(at.time, command)?;
+                self.follow_requests(at);
                 Ok(Vec::new())
             }
             ControlCommand::StoreKeys(command) => {

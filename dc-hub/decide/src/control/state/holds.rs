@@ -1,6 +1,6 @@
 //! The holds of a site, as sent to it.
 
-use wire::holds::{Digest, HOLDS_MAX};
+use wire::holds::{Digest, HOLD_CAMERAS_MAX, HOLDS_MAX};
 use wire::{UnixMicros, proto};
 
 use super::{ControlState, SiteRecord};
@@ -23,9 +23,11 @@ impl SiteRecord {
 }
 
 impl ControlState {
-    /// The holds that bind whoever deletes, oldest first. They include those whose release waits.
+    /// The holds that bind whoever deletes, oldest first. They include those whose release waits, and then those of requests.
     pub fn holds_in_force(&self, site: &SiteId) -> Vec<(HoldId, &HoldSpec)> {
-        self.site(site).map(|site| site.binding_holds()).unwrap_or_default()
+        let Some(site) = self.site(site) else { return Vec::new() };
+        let of_requests = site.request_holds.iter().map(|(id, order)| (*id, order));
+        site.binding_holds().into_iter().chain(of_requests).collect()
     }
 
     /// The holds that nobody has released and that last until then. A release that waits is over before any later change is.
@@ -44,6 +46,11 @@ impl ControlState {
         // A site takes no more, and releases that wait must not keep a new hold from being placed.
         let excess = holds.split_off(holds.len().min(HOLDS_MAX - 1));
         holds.extend(excess.into_iter().reduce(covering_both));
+        // Requests get the room that is left. Covering several with one hold would let anybody who may ask keep everything.
+        let room = HOLDS_MAX - holds.len();
+        let mut of_requests = Vec::from_iter(&site.request_holds);
+        of_requests.sort_by_key(|(_, order)| order.from);
+        holds.extend(of_requests.into_iter().take(room).map(|(id, order)| to_proto(*id, order)));
         proto::Holds {
             generation: generation.count,
             salt: generation.salt,
@@ -72,7 +79,11 @@ fn covering_both(one: proto::Hold, other: proto::Hold) -> proto::Hold {
 fn to_proto(id: HoldId, order: &HoldSpec) -> proto::Hold {
     proto::Hold {
         id: id.0,
-        cameras: order.cameras.iter().map(|camera| camera.local().to_owned()).collect(),
+        // Only a request can name more, and the site then keeps all its cameras.
+        cameras: match order.cameras.len() <= HOLD_CAMERAS_MAX {
+            true => order.cameras.iter().map(|camera| camera.local().to_owned()).collect(),
+            false => Vec::new(),
+        },
         from_us: order.from.0,
         to_us: order.to.0,
         until_us: order.until.0,

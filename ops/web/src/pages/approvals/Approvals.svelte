@@ -40,7 +40,7 @@
       <table class="list">
         <thead><tr><th>{t.common.who}</th><th>{texts.footage}</th><th>{texts.state}</th><td></td></tr></thead>
         <tbody>
-          {#each approvals as { id, user, request, approved_by, ends_us, may_approve, may_end } (id)}
+          {#each approvals as { id, user, request, approved_by, ends_us, may_approve, may_end, keeps_footage } (id)}
             {const { site, cameras, from_us, to_us } = $derived(request)}
             <tr>
               <td><b>{user}</b><small class="typed">{request.reason}</small></td>
@@ -53,6 +53,7 @@
                 {approved_by
                   ? texts.approved(approved_by, formatInstant(ends_us, fleet.zone(site)))
                   : texts.waits(formatLength(request.lasts_s * SECOND))}
+                <small>{keeps_footage ? texts.kept : texts.notKept}</small>
               </td>
               <td class="buttons">
                 {#if approved_by && user === session.user?.name}<a

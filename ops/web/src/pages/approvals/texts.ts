@@ -14,6 +14,8 @@ export const approvals = {
   lasts: 'The right lasts for',
   waits: (length: string) => `Waits for an approver, and then lasts ${length}`,
   approved: (by: string, until: string) => `Approved by ${by}, until ${until}`,
+  kept: 'Its footage is kept meanwhile',
+  notKept: 'Its footage can expire meanwhile',
   approve: 'Approve',
   approveOf: (user: string) => `Approve the request of ${user}`,
   approveText: 'The right begins now and ends by itself. Whoever may play footage can keep a copy of it.',

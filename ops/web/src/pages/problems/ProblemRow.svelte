@@ -79,6 +79,9 @@
     <dd><Prose text={advice} /></dd>
   </dl>
   <div class="do">
+    {#if kind === 'approval_waits' || kind === 'no_approver'}<a class="btn" href="/approvals">
+        {t.approvals.title}
+      </a>{/if}
     {#if site}<a class="btn" href="/sites/{site}">{t.problems.open(fleet.name(site))}</a>{/if}
     {#if (node ?? !site) && session.isHub && session.may('view')}<a class="btn" href="/hub">{t.hub.open}</a>{/if}
     {#if isOfChannels && session.may('administer')}<a class="btn" href="/alerts">{t.alerts.title}</a>{/if}

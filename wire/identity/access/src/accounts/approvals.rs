@@ -68,8 +68,18 @@ impl Accounts {
         }
     }
 
+    /// Those who can approve requests about this site now.
+    pub fn approvers_of(&self, site: &SiteId) -> impl Iterator<Item = &UserName> {
+        self.approvals.confirmed.iter().filter(|user| self.check_approver(user, Some(site)).is_ok())
+    }
+
+    /// Whether anybody but its author can approve this request now.
+    pub fn has_approver_for(&self, user: &UserName, site: &SiteId) -> bool {
+        self.approvers_of(site).any(|approver| approver != user)
+    }
+
     fn possible_approver(&self, user: &UserName) -> Result<&User, AccountRefusal> {
-        if !self.approvers().contains(user) {
+        if !self.approvals.rules.values().any(|rule| rule.approvers.contains(user)) {
             return Err(no_approver(user, "approvals.approvers in hub.toml doesn't name it"));
         }
         let account = self.users.get(user).ok_or_else(|| AccountRefusal::UnknownUser(user.clone()))?;
@@ -122,6 +132,7 @@ impl Accounts {
             ApprovalCommand::End { id } => {
                 self.approvals.requests.remove(id).ok_or(AccountRefusal::UnknownApproval)?;
             }
+            ApprovalCommand::KeepFootage => {}
         }
         Ok(())
     }

@@ -10,6 +10,7 @@ mod keepers;
 mod members;
 mod newer;
 mod random;
+mod request_holds;
 mod restore;
 mod rounds;
 mod site_waits;
