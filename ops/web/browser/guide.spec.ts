@@ -10,6 +10,8 @@ const ROUTES = [...readFileSync('src/frame/routes.ts', 'utf8').matchAll(/\bpath:
 );
 
 test('no page has a banner or an error', async ({ page }) => {
+  // It opens dozens of pages, some with live pictures.
+  test.setTimeout(900_000);
   await page.goto(rig.link);
   await fill(page, { 'User name': 'admin', Password: PASSWORD });
   await press(page, 'Create account');
