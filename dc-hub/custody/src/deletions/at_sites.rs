@@ -16,6 +16,9 @@ use crate::retention::at_sites::{
 };
 use crate::retention::preview::SiteChange;
 
+/// The time that a site which has just joined gets to say how old its footage is.
+const FIRST_REPORT_WITHIN: Duration = Duration::from_secs(30);
+
 fn sites_of(wait: &Wait) -> impl Iterator<Item = &SiteId> {
     wait.spared.at_sites().into_iter().flat_map(|earlier| earlier.sites.keys())
 }
@@ -32,6 +35,20 @@ pub(super) fn is_left_to_sites(state: &ControlState, wait: &Wait) -> bool {
     let is_in_service =
         |site| state.site(site).is_some_and(|known| !known.revoked && known.removed.is_none());
     state.waits().is_over(wait) && sites_of(wait).all(is_in_service)
+}
+
+/// Whether wait `id` has only just begun, and none of its sites has said yet how old its footage is. That is so when a site gets its
+/// profiles as it joins. It ends long before the wait does, so it hides nothing.
+pub(super) fn awaits_first_reports(known: &Knowledge, id: u64) -> bool {
+    let has_reported = |site| {
+        let applied = known.links.get(site).and_then(|link| link.outlook.retention.as_ref());
+        applied.is_some_and(|applied| applied.oldest_us.is_some())
+    };
+    known.state.waits().waiting.get(&id).is_some_and(|wait| {
+        let waited = wait.length.saturating_sub(known.state.waits().left(wait));
+        let is_young = waited.max(known.now.since(wait.asked)) < FIRST_REPORT_WITHIN.min(wait.length / 3);
+        is_young && !sites_of(wait).any(has_reported)
+    })
 }
 
 /// The recording that ends with a wait because it narrows the hours, in words.

@@ -127,7 +127,9 @@ impl Deletions {
         let known = Knowledge { state, links: &links, configured: self.retention.configured(state), now };
         let (changes, unknown) = at_sites::shortenings(&known, id, ahead, now + ahead + HOLD_OUTLASTS);
         let mut found = self.retention.doomed(state, &changes).await;
-        found.unknown.extend(unknown);
+        if !at_sites::awaits_first_reports(&known, id) {
+            found.unknown.extend(unknown);
+        }
         found
     }
 
