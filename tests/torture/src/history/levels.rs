@@ -52,6 +52,8 @@ pub(super) struct Levels {
     /// The age in the nodes' files.
     configured: Time,
     is_removed: [bool; SITES],
+    /// Whether a command has ever given the site a rule of its own at the hub.
+    has_own_rule: [bool; SITES],
     has_profile: bool,
     has_cancelled: bool,
     /// Whether any request has asked for an age that finds footage to delete.
@@ -65,6 +67,7 @@ impl Levels {
             at_site: Default::default(),
             configured,
             is_removed: [false; SITES],
+            has_own_rule: [false; SITES],
             has_profile: false,
             has_cancelled: false,
             has_asked_to_delete: false,
@@ -99,7 +102,13 @@ impl Levels {
     }
 
     /// Follows a request. `stated` is [`Stated::Unknown`] if it had no clear answer.
-    pub(super) fn set(&mut self, level: Level, stated: Stated, now: Time) {
+    ///
+    /// A profile replaces a site's own rule at the hub unless a plan has made that the site's own setting. So there the answer counts,
+    /// and `announced` has the sites for which it names a new rule.
+    pub(super) fn set(&mut self, level: Level, stated: Stated, announced: &[usize], now: Time) {
+        if let Level::SiteAtHub(site) = level {
+            self.has_own_rule[site] = true;
+        }
         let in_service = Vec::from_iter((0..SITES).filter(|site| !self.is_removed[*site]));
         // Sites for which something was cancelled have settings of their own, which the command names.
         let unless_cancelled = if self.has_cancelled { Stated::Unknown } else { stated };
@@ -114,7 +123,9 @@ impl Levels {
             Level::Profile => {
                 self.has_profile = true;
                 for site in in_service {
-                    self.touch(site, Place::Hub, now).site = unless_cancelled;
+                    if !self.has_own_rule[site] || announced.contains(&site) || stated == Stated::Unknown {
+                        self.touch(site, Place::Hub, now).site = unless_cancelled;
+                    }
                     self.touch(site, Place::Site, now).profile = stated;
                 }
             }
@@ -189,22 +200,22 @@ mod tests {
     fn the_most_specific_level_wins_and_a_removed_site_still_inherits_the_default() {
         let mut levels = Levels::new(30 * DAY);
         levels.remove(2);
-        levels.set(Level::Everywhere, Stated::Age(10 * DAY), 1);
-        levels.set(Level::Default, Stated::Age(90 * DAY), 2);
+        levels.set(Level::Everywhere, Stated::Age(10 * DAY), &[], 1);
+        levels.set(Level::Default, Stated::Age(90 * DAY), &[], 2);
         assert_eq!([days(&levels, 0, Place::Hub), days(&levels, 0, Place::Site)], [[90; 2], [10; 2]]);
-        levels.set(Level::CameraAtHub(1), Stated::Age(20 * DAY), 3);
-        levels.set(Level::Profile, Stated::Age(40 * DAY), 4);
+        levels.set(Level::CameraAtHub(1), Stated::Age(20 * DAY), &[], 3);
+        levels.set(Level::Profile, Stated::Age(40 * DAY), &[], 4);
         assert_eq!([0, 1, 2].map(|site| days(&levels, site, Place::Hub)), [[40; 2], [20; 2], [90; 2]]);
     }
 
     #[test]
     fn a_cancellation_promises_the_earlier_age_until_the_next_request() {
         let mut levels = Levels::new(30 * DAY);
-        levels.set(Level::Profile, Stated::Age(10 * DAY), 100 * SECOND);
+        levels.set(Level::Profile, Stated::Age(10 * DAY), &[], 100 * SECOND);
         levels.cancel(105 * SECOND, 30 * SECOND, 50 * SECOND);
         assert_eq!(days(&levels, 0, Place::Hub), [30, UNLIMITED]);
         assert_eq!(days(&levels, 0, Place::Site), [UNLIMITED; 2]);
-        levels.set(Level::CameraAtHub(0), Stated::Age(20 * DAY), 110 * SECOND);
+        levels.set(Level::CameraAtHub(0), Stated::Age(20 * DAY), &[], 110 * SECOND);
         assert_eq!(days(&levels, 0, Place::Hub), [20; 2]);
     }
 }

@@ -46,7 +46,13 @@ impl<N: Lines> Player<N> {
         let asked = now();
         let answer = self.stage.hubs[via].holdfast(&command);
         self.levels.has_asked_to_delete |= age == Some(Age::Short);
-        self.levels.set(level, if answer.is_ok() { stated } else { Stated::Unknown }, now());
+        let changes = answer.as_ref().map_or(&[][..], |plan| list(&plan["changes"]));
+        let is_announced = |site: &usize| {
+            let name = &self.stage.sites[*site].name;
+            changes.iter().any(|change| change["site"] == *name && change["key"] == "hub_keep_days_max")
+        };
+        let announced = Vec::from_iter((0..SITES).filter(is_announced));
+        self.levels.set(level, if answer.is_ok() { stated } else { Stated::Unknown }, &announced, now());
         self.follow_levels(asked);
         answer.map(drop)
     }
@@ -124,12 +130,10 @@ impl<N: Lines> Player<N> {
         // A new machine knows one node, and the guide says to name one that is up.
         let address = |node: &Daemon| format!("address = \"{}:", node.address());
         let of_living = address(&self.stage.hubs[via]);
-        self.stage.sites[site].change(|text| {
-            self.stage
-                .hubs
-                .iter()
-                .fold(text.to_owned(), |text, node| text.replace(&address(node), &of_living))
-        })?;
+        let file = &self.stage.sites[site].config;
+        let text = std::fs::read_to_string(file)?;
+        let nodes = self.stage.hubs.iter();
+        std::fs::write(file, nodes.fold(text, |text, node| text.replace(&address(node), &of_living)))?;
         let started = self.stage.start(Machine::Site(site));
         let name = &self.stage.sites[site].name;
         let connected = eventually(&format!("{name} is connected"), PATIENCE, || {
@@ -251,7 +255,12 @@ impl<N: Lines> Player<N> {
                 let name = &self.stage.sites[site].name;
                 self.stage.hubs[nodes[0]]
                     .holdfast(&format!("retention set {name}/{CAMERA} --days {LONG_DAYS} --yes"))?;
-                self.levels.set(Level::CameraAtHub(site), Stated::Age(Time::from(LONG_DAYS) * DAY), now());
+                self.levels.set(
+                    Level::CameraAtHub(site),
+                    Stated::Age(Time::from(LONG_DAYS) * DAY),
+                    &[],
+                    now(),
+                );
                 self.follow_levels(now());
             }
         }
