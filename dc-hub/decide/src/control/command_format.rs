@@ -70,7 +70,6 @@ fn of_fleet_command(command: &FleetCommand) -> LogFormat {
     let networks =
         part.sites.iter().flat_map(|site| &site.camera_networks).map(|_| LogFormat::FLEET_NETWORKS);
     let history = part.history_bytes_max.map(|_| LogFormat::SHORT_HISTORY);
-    let has_unrecorded = part.sites.iter().any(|site| !site.cameras.unrecorded.is_empty());
     let default_rule = part.default_rule.map(|_| LogFormat::INHERITED_RETENTION);
     settings
         .map(of_settings)
@@ -78,12 +77,14 @@ fn of_fleet_command(command: &FleetCommand) -> LogFormat {
         .chain(networks)
         .chain(history)
         .chain(default_rule)
-        .chain(has_unrecorded.then_some(LogFormat::NEW_CAMERAS))
         .max()
         .unwrap_or(LogFormat::FLEET)
 }
 
 fn of_camera_changes(changes: &CameraChanges) -> LogFormat {
+    if !changes.unrecorded.is_empty() {
+        return LogFormat::NEW_CAMERAS;
+    }
     of_cameras(changes.edits().flat_map(|edit| edit.before.iter().chain(&edit.after))).max(LogFormat::FLEET)
 }
 
