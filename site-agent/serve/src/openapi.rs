@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::error::ErrorBody;
+use api::error::{ErrorBody, OutOfSight};
 use serde_json::{Value, json};
 use utoipa::openapi::OpenApi;
 
@@ -40,6 +40,7 @@ pub fn openapi_document(signed_in: &OpenApi, open: &OpenApi) -> Value {
     limit_texts_of_requests(&mut api);
     let schemas = &mut api["components"]["schemas"];
     schemas[PROBLEM] = json!(<ErrorBody as utoipa::PartialSchema>::schema());
+    schemas["OutOfSight"] = json!(<OutOfSight as utoipa::PartialSchema>::schema());
     api["components"]["securitySchemes"] = json!({
         "token": { "type": "http", "scheme": "bearer", "description": "An API token, or the session of a command line." },
         "session": { "type": "apiKey", "in": "cookie", "name": crate::SESSION_COOKIE },
