@@ -457,7 +457,7 @@ fn templates_show_the_defaults() {
                 [[uplink.limit]]\nclass = \"backlog\"\npath = \"wan\"\nfrom = \"08:00\"\nto = \"20:00\"\nrate_mbit_max = 4\n[[camera]]\n\
                 id = \"till-1\"\nname = \"Till 1\"\n[[camera.stream]]\nname = \"main\"\n\
                 url = \"rtsp://10.0.0.5:554/stream1\"\nusername = \"viewer\"\npassword = \"secret\"\n\
-                [[watch_token]]\nname = \"wall\"\ntoken_file = \"wall.token\"\n\
+                [[watch_token]]\nname = \"wall\"\ntoken_file = \"wall.token\"\ncameras = [\"till-*\"]\nlast_minutes = 60\n\
                 [[event_token]]\nname = \"till-1\"\ntoken_file = \"till-1.token\"\n\
                 [[module]]\nname = \"people\"\ncommand = [\"/usr/bin/python3\", \"/opt/people/people.py\"]\n\
                 cameras = [\"till-1\"]\nread = [\"/opt/people\"]\n\
