@@ -18,7 +18,9 @@ class Sight {
   follow() {
     if (!this.mayAsk) return;
     void this.reload();
-    const timer = setInterval(() => document.hidden || this.reload(), EVERY_MS);
+    const timer = setInterval(() => {
+      if (!document.hidden) void this.reload();
+    }, EVERY_MS);
     return () => clearInterval(timer);
   }
 

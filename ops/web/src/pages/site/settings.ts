@@ -5,7 +5,10 @@ import { t } from '../../texts';
 
 export type Settings = Schemas['FleetSettings'];
 /** What a preview shows of a dry run. */
-export interface Plan extends Pick<Schemas['FleetPlan'], 'notes' | 'deleted_at_hub' | 'deleted_at_sites' | 'unknown'> {
+export interface Plan extends Pick<
+  Schemas['FleetPlan'],
+  'notes' | 'deleted_at_hub' | 'deleted_at_sites' | 'unknown' | 'fewer_hours'
+> {
   changes: Omit<Schemas['FleetChange'], 'action'>[];
 }
 export type Key = keyof typeof t.settings.names;
