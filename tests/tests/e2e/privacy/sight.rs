@@ -318,7 +318,8 @@ fn try_four_eyes(scene: &mut Scene, rtsp: &RtspServer, targets: &[Target]) -> an
     }
     for (kind, client, target) in &callers {
         let mut open = target.sweep(client, Some(&format!("{REVEALING} {REFUSING}")))?;
-        open.retain(|found| !found.contains("token is invalid"));
+        // A token that this daemon doesn't know is refused before any right is looked at.
+        open.retain(|found| !found.contains("token is invalid") && !found.contains("rejected the token"));
         ensure!(open.is_empty(), "{kind}: {open:?}");
     }
     let (from, to) = at_hub.range;
