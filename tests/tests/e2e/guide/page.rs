@@ -50,7 +50,7 @@ impl Page {
 #[test]
 fn the_first_page_is_short() {
     let words = INSTALL.text.split_whitespace().count();
-    assert!(words < 300, "it has {words} words");
+    assert!(words < 400, "it has {words} words");
 }
 
 #[test]

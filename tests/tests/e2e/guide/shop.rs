@@ -28,8 +28,12 @@ pub(super) fn join(hub: &Machine, add: &str, site: &Machine) -> anyhow::Result<S
     let [_, _, join, _, _, _, _] = INSTALL.blocks()?;
     let printed = hub.run(add)?;
     let join = join.replace("TOKEN", printed.split_whitespace().last().context("a token")?);
-    ensure!(join.ends_with(&printed), "the hub printed another line than the page has: {printed}");
-    site.run(&join)?;
+    let with_key = format!("{} --update-key minisign.pub\n", printed.trim_end());
+    ensure!(join.ends_with(&with_key), "the hub printed another line than the page has: {printed}");
+    // The site's machine stands in for the reader's own computer, and `-W` makes a key without a password.
+    site.run(&format!("{} -W", INSTALL.inline("minisign -G")?))?;
+    let joined = site.run(&join)?;
+    ensure!(joined.contains("It installs updates that are signed with the key"), "{joined}");
     Ok(printed)
 }
 
