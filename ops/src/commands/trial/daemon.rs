@@ -24,9 +24,12 @@ pub(super) struct Programs {
 }
 
 impl Programs {
-    /// Prefers those that came with this program. The hub's package has the agent in /usr/lib/holdfast.
+    /// Finds the daemons, and under `cargo run` builds them first.
+    ///
+    /// It prefers those that came with this program. The hub's package has the agent in /usr/lib/holdfast.
     pub(super) fn find() -> anyhow::Result<Self> {
         let own = std::env::current_exe().context("find this program")?;
+        super::cargo::build_daemons(&own)?;
         let beside = own.parent().into_iter().flat_map(|bin| [bin.to_owned(), bin.join("../lib/holdfast")]);
         let path = std::env::var_os("PATH").unwrap_or_default();
         let folders: Vec<_> =
@@ -36,7 +39,8 @@ impl Programs {
                 anyhow!(
                     "{name} is neither beside {} nor on PATH. The package holdfast-hub has all that is needed, and runs \
                      without being installed: `dpkg-deb -x holdfast-hub_*.deb hub && hub/usr/bin/holdfast try`. If you \
-                     used `cargo install`, repeat it with all of `site-agent dc-hub holdfast-ops`",
+                     used `cargo install`, repeat it with all of `site-agent dc-hub holdfast-ops`. In the source \
+                     code, `cargo run -- try` builds what is missing",
                     own.display()
                 )
             })

@@ -1,6 +1,7 @@
 //! `holdfast try`: a hub and a site on loopback record the user's cameras, or a generated picture.
 
 mod cameras;
+mod cargo;
 mod controls;
 mod daemon;
 mod dialogue;
