@@ -1,11 +1,13 @@
-//! What `holdfast` says about itself: where to start, and its commands by task.
+//! What `holdfast` says about itself: where to start, the commands of daily use, and all commands by task.
 
-use clap::Command;
-use clap::builder::styling::Style;
+use std::ffi::OsString;
+
+use clap::{ArgMatches, Command};
 
 /// The width of the narrowest common terminal.
 pub const COLUMNS: usize = 80;
 
+/// The commands that serve one task.
 pub struct Group {
     pub task: &'static str,
     pub commands: &'static [&'static str],
@@ -35,9 +37,9 @@ pub const GROUPS: &[Group] = &[
     Group { task: "Hand over footage", commands: &["events", "export", "case", "fetch", "verify", "ca"] },
     Group {
         task: "Keep or delete footage",
-        commands: &["retention", "hold", "holds", "release", "deletions", "resume-deletion"],
+        commands: &["retention", "hold", "deletions", "resume-deletion"],
     },
-    Group { task: "Prepare for failures", commands: &["plan", "drill", "prefer", "pair", "pairs", "unpair"] },
+    Group { task: "Prepare for failures", commands: &["plan", "drill", "prefer", "pair"] },
     Group { task: "Move the recording", commands: &["maintenance", "failover", "failback", "relocate"] },
     Group { task: "Run the hub", commands: &["node", "vault", "store", "disk", "scrub", "review"] },
     Group {
@@ -46,60 +48,64 @@ pub const GROUPS: &[Group] = &[
     },
 ];
 
+/// The commands that the help shows without `--all`. With them, it just fills a screen of 24 lines.
+pub const DAILY: Group = Group {
+    task: "Commands for daily use",
+    commands: &[
+        "status", "why", "gaps", "coverage", "alert", "site", "camera", "events", "export", "case", "verify",
+        "hold",
+    ],
+};
+
 const START: &str = "  1. `holdfast try` records a camera on this machine, without root or setup.
   2. To install, run `dc-hub init` for the hub, `holdfast site add` for a site.
   3. `holdfast status` says whether everything is being recorded.";
 
-/// `-h` and no arguments give one screen of names. `--help` and `help` give each command a line.
-pub fn grouped(holdfast: Command) -> Command {
+const MORE: &str = "`holdfast help COMMAND` shows a command's options, `--version` the version.";
+
+/// Parses a command line whose first word is the program's name. Exits after printing help or a usage error.
+pub fn parse(holdfast: Command, words: &[OsString]) -> ArgMatches {
+    match words {
+        // clap's own `help` takes no options, so it gets the line without `--all`.
+        [program, help, option]
+            if option == "--all" && (help == "help" || help == "--help" || help == "-h") =>
+        {
+            let all = list(&holdfast, GROUPS);
+            let text = format!("{all}\n{MORE}\nIf you are new to Holdfast, begin with `holdfast try`.");
+            with_help(holdfast, &text).get_matches_from([program, help])
+        }
+        _ => {
+            let daily = list(&holdfast, &[DAILY]);
+            let text = format!("{daily}`holdfast help --all` lists all commands, by task.\n{MORE}");
+            with_help(holdfast, &text).get_matches_from(words)
+        }
+    }
+}
+
+/// Replaces clap's list of commands with the first steps and `commands`.
+fn with_help(holdfast: Command, commands: &str) -> Command {
     let heading = *holdfast.get_styles().get_header();
-    let start = format!("{heading}Where to start:{heading:#}\n{START}");
-    let more = "`holdfast help COMMAND` shows a command's options, `--version` the version.";
-    let short = format!(
-        "{start}\n\n{heading}Commands:{heading:#}\n{}\n`holdfast --help` says what each command does.\n{more}",
-        names()
-    );
-    let long = format!(
-        "{start}\n\n{}{more}\nIf you are new to Holdfast, begin with `holdfast try`.",
-        lines(&holdfast, heading)
-    );
     holdfast
         .help_template("{about}\n\n{usage-heading} {usage}{after-help}")
-        .after_help(short)
-        .after_long_help(long)
+        .after_help(format!("{heading}Where to start:{heading:#}\n{START}\n\n{commands}"))
 }
 
-fn names() -> String {
-    let width = GROUPS.iter().map(|group| group.task.len()).max().unwrap_or_default();
-    let mut text = String::new();
-    for Group { task, commands } in GROUPS {
-        let mut line = format!("  {task:width$} ");
-        for name in commands.join(", ").split(' ') {
-            if line.len() + 1 + name.len() > COLUMNS {
-                text += &format!("{line}\n");
-                line = format!("  {:width$} ", "");
-            }
-            line += &format!(" {name}");
-        }
-        text += &format!("{line}\n");
-    }
-    text
-}
-
-fn lines(holdfast: &Command, heading: Style) -> String {
+/// Returns a paragraph for each group, with a line for each of its commands.
+fn list(holdfast: &Command, groups: &[Group]) -> String {
+    let heading = *holdfast.get_styles().get_header();
     let literal = *holdfast.get_styles().get_literal();
     let width =
-        GROUPS.iter().flat_map(|group| group.commands).map(|name| name.len()).max().unwrap_or_default();
-    let mut text = String::new();
-    for Group { task, commands } in GROUPS {
-        text += &format!("{heading}{task}:{heading:#}\n");
+        groups.iter().flat_map(|group| group.commands).map(|name| name.len()).max().unwrap_or_default();
+    let mut paragraphs = Vec::new();
+    for Group { task, commands } in groups {
+        let mut text = format!("{heading}{task}:{heading:#}\n");
         for name in *commands {
             let about = holdfast.find_subcommand(name).and_then(Command::get_about);
             let about = about.map(ToString::to_string).unwrap_or_default();
             let first_sentence = about.split(". ").next().unwrap_or_default();
             text += &format!("  {literal}{name:width$}{literal:#}  {first_sentence}\n");
         }
-        text.push('\n');
+        paragraphs.push(text);
     }
-    text
+    paragraphs.join("\n")
 }

@@ -7,6 +7,7 @@
 //! | [`help`] | the commands by task, and where to start |
 //! | [`client`] | HTTP client of hub and site |
 //! | [`compat`] | what release 2be55a4 offered |
+//! | [`spelling`] | the former spellings of `hold` and `pair` |
 //! | [`duration`] | durations as people write them |
 //! | [`terminal`] | the one way to standard output and standard error |
 
@@ -22,6 +23,7 @@ pub mod compat;
 pub mod duration;
 pub mod help;
 pub mod init;
+pub mod spelling;
 
 #[cfg(test)]
 mod tests {

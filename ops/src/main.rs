@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use ops::commands::{
     account, alert, approval, audit, ca, cameras, case, coverage, deletions, disk, drill, encryption, events,
-    export, fetch, fleet, gaps, gateway, hold, login, node, pair, pairs, plan, reconcile, report, requests,
-    restore, retention, review, scrub, shell_help, site, status, store, trial, update, vault, verify, why,
+    export, fetch, fleet, gaps, gateway, hold, login, node, pair, plan, reconcile, report, requests, restore,
+    retention, review, scrub, shell_help, site, status, store, trial, update, vault, verify, why,
 };
 
 /// Manage Holdfast, which records cameras at sites and keeps a copy at a hub
@@ -39,12 +39,9 @@ enum Command {
     /// Export, import, invite and roll back what `apply` sets up
     #[command(subcommand)]
     Fleet(fleet::Action),
-    /// Let a second machine record a site's cameras as well. It is another site at the same location
-    Pair(pair::PairArgs),
-    /// End a pair. The partner stops recording the site's cameras
-    Unpair(pair::UnpairArgs),
-    /// List pairs, and the cameras that only one machine records
-    Pairs(pairs::Args),
+    /// Let a second machine record a site's cameras as well. Add, list or remove such pairs
+    #[command(subcommand)]
+    Pair(pair::Action),
     /// Update sites through the hub, a few at a time. Each installs only what a key that it has pinned has signed
     Update(update::Args),
     /// Show a camera's timeline, with the cause of each gap
@@ -84,15 +81,12 @@ enum Command {
     Drill(drill::Args),
     /// Show or change how long the hub keeps footage
     Retention(retention::Args),
-    /// Protect footage from deletion until a given time. The hold applies at the hub and at the site
-    Hold(hold::HoldArgs),
-    /// List holds, and whether their sites have confirmed them
-    Holds(hold::ListHoldsArgs),
-    /// Release a hold, so that its footage can be deleted again
-    Release(hold::ReleaseArgs),
+    /// Protect footage from deletion, and list or release holds
+    #[command(subcommand)]
+    Hold(hold::Action),
     /// Show or cancel waiting deletions of footage or cases
     Deletions(deletions::Args),
-    /// Resume deleting old footage after `dc-hub restore`. Check `holdfast holds` first
+    /// Resume deleting old footage after `dc-hub restore`. Check `holdfast hold list` first
     #[command(alias = "confirm-deletion")]
     ResumeDeletion(requests::ResumeDeletionArgs),
     /// Check who has access after a restore or a rebuild
@@ -170,7 +164,8 @@ fn wants_json(matches: &ArgMatches) -> bool {
 
 fn main() -> ExitCode {
     let command = service::cli::stamped(Arguments::command(), stamp::commit!());
-    let matches = ops::help::grouped(command).get_matches();
+    let words = ops::spelling::modernized(&command, std::env::args_os().collect());
+    let matches = ops::help::parse(command, &words);
     let done = match Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command {
         Command::Try(arguments) => trial::run(&arguments),
         Command::Init(arguments) => ops::init::run(arguments).map(|()| true),
@@ -179,9 +174,7 @@ fn main() -> ExitCode {
         Command::Camera(arguments) => cameras::run(&arguments),
         Command::Apply(arguments) => arguments.run(),
         Command::Fleet(arguments) => fleet::run(&arguments),
-        Command::Pair(arguments) => arguments.run(),
-        Command::Unpair(arguments) => arguments.run(),
-        Command::Pairs(arguments) => pairs::run(&arguments),
+        Command::Pair(arguments) => pair::run(&arguments),
         Command::Update(arguments) => update::run(&arguments),
         Command::Coverage(arguments) => coverage::run(&arguments),
         Command::Gaps(arguments) => gaps::run(&arguments),
@@ -201,9 +194,7 @@ fn main() -> ExitCode {
         Command::Maintenance(arguments) => arguments.run(),
         Command::Drill(arguments) => drill::run(&arguments),
         Command::Retention(arguments) => retention::run(&arguments),
-        Command::Hold(arguments) => arguments.run(),
-        Command::Holds(arguments) => arguments.run(),
-        Command::Release(arguments) => arguments.run(),
+        Command::Hold(arguments) => hold::run(&arguments),
         Command::Deletions(arguments) => deletions::run(&arguments),
         Command::ResumeDeletion(arguments) => arguments.run(),
         Command::Review(arguments) => review::run(&arguments),

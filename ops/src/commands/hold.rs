@@ -1,4 +1,4 @@
-//! `holdfast hold`, `holds` and `release`: footage that must not be deleted.
+//! `holdfast hold add`, `list` and `release`: footage that must not be deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -19,7 +19,27 @@ use super::time::{Clock, FORMS, micros};
 use super::{colours, human, print_answer};
 use crate::client::{clean, clean_lines};
 
-/// Arguments of `holdfast hold`.
+/// The subcommands of `holdfast hold`.
+#[derive(clap::Subcommand, Clone, Debug)]
+pub enum Action {
+    /// Protect footage from deletion until a given time. The hold applies at the hub and at the site
+    Add(HoldArgs),
+    /// List holds, and whether their sites have confirmed them
+    List(ListHoldsArgs),
+    /// Release a hold, so that its footage can be deleted again
+    Release(ReleaseArgs),
+}
+
+/// Runs a subcommand of `holdfast hold`.
+pub fn run(action: &Action) -> anyhow::Result<bool> {
+    match action {
+        Action::Add(arguments) => arguments.run(),
+        Action::List(arguments) => arguments.run(),
+        Action::Release(arguments) => arguments.run(),
+    }
+}
+
+/// Arguments of `holdfast hold add`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = FORMS)]
 pub struct HoldArgs {
@@ -44,7 +64,7 @@ pub struct HoldArgs {
     common: RequestArgs,
 }
 
-/// Arguments of `holdfast holds`.
+/// Arguments of `holdfast hold list`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct ListHoldsArgs {
     /// Site ID [default: all sites]
@@ -53,12 +73,12 @@ pub struct ListHoldsArgs {
     common: CommonArgs,
 }
 
-/// Arguments of `holdfast release`.
+/// Arguments of `holdfast hold release`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct ReleaseArgs {
     /// Site ID
     site: String,
-    /// Number of the hold, see `holdfast holds`
+    /// Number of the hold, see `holdfast hold list`
     hold: u64,
     #[command(flatten)]
     common: RequestArgs,

@@ -1,4 +1,4 @@
-//! `holdfast pair` and `holdfast unpair`.
+//! `holdfast pair add` and `remove`. The list of pairs is in [`pairs`].
 
 use anyhow::{anyhow, bail, ensure};
 use api::fleet::FleetPlan;
@@ -8,10 +8,30 @@ use ureq::http::Method;
 use wire::SiteId;
 
 use super::common::CommonArgs;
-use super::{fleet, line, print};
+use super::{fleet, line, pairs, print};
 use crate::client::Verbatim;
 
-/// Arguments of `holdfast pair`.
+/// The subcommands of `holdfast pair`.
+#[derive(clap::Subcommand, Clone, Debug)]
+pub enum Action {
+    /// Let a second machine record a site's cameras as well. It is another site at the same location
+    Add(PairArgs),
+    /// List pairs, and the cameras that only one machine records
+    List(pairs::Args),
+    /// End a pair. The partner stops recording the site's cameras
+    Remove(UnpairArgs),
+}
+
+/// Runs a subcommand of `holdfast pair`.
+pub fn run(action: &Action) -> anyhow::Result<bool> {
+    match action {
+        Action::Add(arguments) => arguments.run(),
+        Action::List(arguments) => pairs::run(arguments),
+        Action::Remove(arguments) => arguments.run(),
+    }
+}
+
+/// Arguments of `holdfast pair add`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
 It replaces all that was set for the site's pair. Each machine has a say in its own site.toml: the partner connects
@@ -39,7 +59,7 @@ pub struct PairArgs {
     change: ChangeArgs,
 }
 
-/// Arguments of `holdfast unpair`.
+/// Arguments of `holdfast pair remove`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct UnpairArgs {
     /// The site whose cameras its partner is to stop recording
@@ -77,7 +97,7 @@ impl PairArgs {
         let path = format!("/sites/{}/partner", self.site);
         self.change.report(&self.change.common.open()?.call(Method::PUT, &path, Some(&body))?)?;
         if !self.change.common.json && !self.change.dry_run {
-            print(&format!("`holdfast pairs {}` shows which cameras both record.\n", self.site))?;
+            print(&format!("`holdfast pair list {}` shows which cameras both record.\n", self.site))?;
         }
         Ok(true)
     }

@@ -1,4 +1,4 @@
-//! `holdfast pairs`: which cameras both machines of each pair record.
+//! `holdfast pair list`: which cameras both machines of each pair record.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::common::CommonArgs;
 use super::table::{Cell, Table, Tone, cell, number};
 use crate::client::clean;
 
-/// Arguments of `holdfast pairs`.
+/// Arguments of `holdfast pair list`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "The exit status is 0 only if both machines record every camera of the listed pairs.")]
 pub struct Args {
@@ -20,7 +20,7 @@ pub struct Args {
     common: CommonArgs,
 }
 
-/// `holdfast pairs`. Returns whether every pair protects all its cameras.
+/// `holdfast pair list`. Returns whether every pair protects all its cameras.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     let mut list = args.common.open()?.get_typed::<PairList>("list of pairs", "/pairs")?.value;
     if let Some(site) = &args.site {
@@ -35,7 +35,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 
 fn describe(pairs: &[Pair], lists_all_cameras: bool, colours: bool) -> String {
     if pairs.is_empty() {
-        return "There are no pairs. `holdfast pair SITE PARTNER` makes one.\n".to_owned();
+        return "There are no pairs. `holdfast pair add SITE PARTNER` makes one.\n".to_owned();
     }
     let mut text = table(pairs).render(colours);
     let mut cameras = Table::with_heading(&["CAMERA", "AT THE SITE", "AT THE PARTNER", "STATE", "DETAIL"]);

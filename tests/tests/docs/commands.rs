@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checks::{anchor, check_reference, pages, quoted};
-use ops::help::{COLUMNS, GROUPS};
+use ops::help::{COLUMNS, DAILY, GROUPS};
 
 use super::help::{Block, Entry, Help, printed, run};
 
@@ -27,22 +27,38 @@ fn every_command_is_in_one_group_of_the_help() {
     grouped.sort_unstable();
     assert_eq!(commands, grouped, "the commands differ from GROUPS in ops/src/help.rs");
 
-    let (short, long) = (printed("holdfast -h"), printed("holdfast --help"));
-    for name in commands {
-        assert!(short.split([' ', ',', '\n']).any(|word| word == name), "-h lacks {name}");
-        let summary = long.lines().find_map(|line| line.strip_prefix(&format!("  {name} ")));
-        assert!(summary.is_some_and(|summary| !summary.trim().is_empty()), "--help doesn't describe {name}");
+    let all = printed("holdfast help --all");
+    let daily = printed("holdfast --help");
+    for name in &commands {
+        assert!(describes(&all, name), "`help --all` doesn't describe {name}");
+        assert_eq!(describes(&daily, name), DAILY.commands.contains(name), "{name} in:\n{daily}");
+        assert!(printed(&format!("holdfast help {name}")).contains(&format!("Usage: holdfast {name}")));
     }
+    assert!(DAILY.commands.iter().all(|name| commands.contains(name)), "DAILY has an unknown command");
+}
+
+/// Returns whether a list of commands has a line that says what the command `name` does.
+fn describes(help: &str, name: &str) -> bool {
+    let summary = help.lines().find_map(|line| line.strip_prefix(&format!("  {name} ")));
+    summary.is_some_and(|summary| !summary.trim().is_empty())
+}
+
+#[test]
+fn a_mistyped_command_is_suggested_even_if_it_is_not_of_daily_use() {
+    let error = String::from_utf8(run("holdfast maintenanse").stderr).unwrap();
+    assert!(error.contains("'maintenance'"), "{error}");
 }
 
 #[test]
 fn the_help_fits_a_terminal_and_says_where_to_start() {
-    let (short, long) = (printed("holdfast -h"), printed("holdfast --help"));
-    assert_eq!(printed("holdfast help"), long);
+    let daily = printed("holdfast --help");
+    assert_eq!(printed("holdfast -h"), daily);
+    assert_eq!(printed("holdfast help"), daily);
     let alone = run("holdfast");
-    assert_eq!((alone.status.code(), String::from_utf8(alone.stderr).unwrap()), (Some(2), short.clone()));
-    assert!(short.lines().count() <= 24, "-h needs more than one screen:\n{short}");
-    for help in [short, long] {
+    assert_eq!((alone.status.code(), String::from_utf8(alone.stderr).unwrap()), (Some(2), daily.clone()));
+    assert!(daily.lines().count() <= 24, "--help needs more than one screen:\n{daily}");
+    assert!(daily.contains("`holdfast help --all`"), "--help doesn't lead to the other commands:\n{daily}");
+    for help in [daily, printed("holdfast help --all")] {
         let too_long = Vec::from_iter(help.lines().filter(|line| line.chars().count() > COLUMNS));
         assert!(too_long.is_empty(), "shorten the first sentence of these descriptions: {too_long:#?}");
         let first = Vec::from_iter(quoted(&help).take(4));
