@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes the files of a release in target/dist: packages, images, the compose file, a bill of materials, checksums and signatures.
-# It prints that folder, and publishes nothing. CONTRIBUTING.md has the steps around it.
+# Makes the files of a release in target/dist: packages, images, the compose file, the manual, a bill of materials, checksums and
+# signatures. It prints that folder, and publishes nothing. CONTRIBUTING.md has the steps around it.
 #
 #   ops/release.sh --key FILE [--arm64]
 #   ops/release.sh --for-tests [--arm64]
@@ -85,7 +85,10 @@ sign() { # FILE TRUSTED-COMMENT
 # What can fail quickly comes before the long build.
 touch "$scratch/probe"
 sign "$scratch/probe" probe
-ops/sbom.py "$version" >"$made/holdfast-$version.cdx.json"
+ops/scripts/sbom.py "$version" >"$made/holdfast-$version.cdx.json"
+manual=holdfast-$version-manual
+ops/scripts/book.sh "$scratch/$manual"
+tar --create --gzip --sort=name --owner=0 --group=0 --numeric-owner --file "$made/$manual.tar.gz" --directory "$scratch" "$manual"
 
 ops/package.sh "${for_tests[@]}" >&2
 if ((!${#for_tests[@]})); then

@@ -1,5 +1,6 @@
 //! All tests of this crate share one binary, because linking is slow.
 
+mod book;
 mod circles;
 mod crates;
 mod docs;

@@ -80,8 +80,20 @@ fn the_checksums_are_signed_and_cover_every_file() {
             format!("holdfast-{role}_{VERSION}_{architecture}.image.tar.gz"),
         ]
     };
-    for name in ["hub", "site", "gateway"].into_iter().flat_map(of_role).chain(["compose.yaml".to_owned()]) {
+    let others = ["compose.yaml".to_owned(), format!("holdfast-{VERSION}-manual.tar.gz")];
+    for name in ["hub", "site", "gateway"].into_iter().flat_map(of_role).chain(others) {
         assert!(checked.contains(&name), "{name} is not among {checked:?}");
+    }
+}
+
+#[test]
+#[ignore = "long: needs ops/release.sh --for-tests"]
+fn the_manual_is_a_site_with_search_and_diagrams() {
+    let folder = format!("holdfast-{VERSION}-manual");
+    let listed = in_dist("tar", &["--list", "--file", &format!("{folder}.tar.gz")]);
+    for start in ["index.html", "guide/install.html", "diagrams/overview.svg", "searchindex"] {
+        let start = format!("{folder}/{start}");
+        assert!(listed.lines().any(|path| path.starts_with(&start)), "{start} is not among {listed}");
     }
 }
 
