@@ -20,8 +20,8 @@ use decide::NodeId;
 use decide::control::LogFormat;
 use parking_lot::{Mutex, RwLock};
 use rocksdb::{
-    BottommostLevelCompaction, ColumnFamily, ColumnFamilyDescriptor, CompactOptions, DB, DBRecoveryMode,
-    Direction, FlushOptions, IteratorMode, Options, WriteBatch, WriteOptions,
+    BottommostLevelCompaction, ColumnFamily, ColumnFamilyDescriptor, CompactOptions, DB, DBCompressionType,
+    DBRecoveryMode, Direction, FlushOptions, IteratorMode, Options, WriteBatch, WriteOptions,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -74,11 +74,14 @@ impl Disk {
         options.set_max_total_wal_size(32 << 20);
         options.set_keep_log_file_num(4);
         options.set_max_open_files(64);
-        let families = FAMILIES.map(|name| {
+        let family = |name: &str| {
             let mut options = Options::default();
+            // The default depends on how the library was built, and no release can read LZ4 or Snappy.
+            options.set_compression_type(DBCompressionType::None);
             options.set_write_buffer_size(WRITE_BUFFER_BYTES);
             ColumnFamilyDescriptor::new(name, options)
-        });
+        };
+        let families = FAMILIES.into_iter().chain(["default"]).map(family);
         let db = DB::open_cf_descriptors(&options, &dir, families)
             .map_err(|source| OpenError::Database { dir: dir.clone(), source })?;
         service::exit::skip_destructors();
@@ -437,6 +440,18 @@ fn other(error: rocksdb::Error) -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_family_takes_its_compression_from_the_build_of_the_library() {
+        let dir = tempfile::tempdir().unwrap();
+        let _open = Disk::open(dir.path().to_owned(), NodeId(1)).unwrap();
+        let files = std::fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().path());
+        let is_options = |file: &PathBuf| file.file_name().unwrap().to_string_lossy().starts_with("OPTIONS-");
+        let options = std::fs::read_to_string(files.filter(is_options).max().unwrap()).unwrap();
+        let named = options.lines().filter_map(|line| line.trim().strip_prefix("compression="));
+        // RocksDB adds the family "default".
+        assert_eq!(Vec::from_iter(named), ["kNoCompression"; FAMILIES.len() + 1]);
+    }
 
     #[test]
     fn a_database_whose_manifest_lists_a_closed_log_opens_for_reading() {

@@ -22,8 +22,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use prost::Message;
 use rocksdb::{
-    BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, Direction, IteratorMode, Options,
-    ReadOptions, WriteBatch, WriteOptions,
+    BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType, Direction,
+    IteratorMode, Options, ReadOptions, WriteBatch, WriteOptions,
 };
 use service::startup::database_log::{self, LogDamage};
 use wire::chain::ChainHead;
@@ -108,6 +108,8 @@ impl Index {
         tables.set_block_cache(&Cache::new_lru_cache(CACHE_BYTES));
         let family = |name: &str| {
             let mut options = Options::default();
+            // The default depends on how the library was built, and no release can read LZ4 or Snappy.
+            options.set_compression_type(DBCompressionType::None);
             options.set_block_based_table_factory(&tables);
             options.set_write_buffer_size(WRITE_BUFFER_BYTES);
             // Merge many small files at a time, since each merge rewrites most of the next level.
@@ -472,6 +474,18 @@ fn parse_span(stream: &StreamId, rest: &[u8], value: &[u8]) -> Option<Span> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_family_takes_its_compression_from_the_build_of_the_library() {
+        let dir = tempfile::tempdir().unwrap();
+        let _open = Index::open(dir.path()).unwrap();
+        let files = std::fs::read_dir(dir.path().join("index")).unwrap().map(|file| file.unwrap().path());
+        let is_options = |file: &PathBuf| file.file_name().unwrap().to_string_lossy().starts_with("OPTIONS-");
+        let options = std::fs::read_to_string(files.filter(is_options).max().unwrap()).unwrap();
+        let named = options.lines().filter_map(|line| line.trim().strip_prefix("compression="));
+        // RocksDB adds the family "default".
+        assert_eq!(Vec::from_iter(named), ["kNoCompression"; FAMILIES.len() + 1]);
+    }
 
     #[test]
     fn an_index_whose_manifest_lists_a_closed_log_opens_for_reading() {
