@@ -76,7 +76,10 @@ fn a_hold_is_confirmed_after_a_wan_cut_and_overrides_retention() {
         await_freed(scene, Side::Hub, "till-1", range)?;
         await_freed(scene, Side::Site, "till-1", range)?;
         let again = release(scene, id)?;
-        ensure!(again["ok"] == false && text(&again["error"]).contains("holdfast holds shop-1"), "{again:#}");
+        ensure!(
+            again["ok"] == false && text(&again["error"]).contains("holdfast hold list shop-1"),
+            "{again:#}"
+        );
         scene.rig.stop()?;
         verify(&scene.rig.sites[0].archive)?;
         verify(&scene.rig.vault)
@@ -124,7 +127,7 @@ fn hold_args(range: (UnixMicros, UnixMicros), more: &[&str]) -> Vec<String> {
     fixed.iter().chain(more).map(|text| (*text).to_owned()).chain(times).collect()
 }
 
-/// Runs `holdfast hold shop-1 …`, which must succeed.
+/// Runs `holdfast hold add shop-1 …`, which must succeed.
 fn hold(scene: &Scene, range: (UnixMicros, UnixMicros), more: &[&str]) -> anyhow::Result<Value> {
     let placed = holdfast(scene, &hold_args(range, more))?;
     ensure!(placed["ok"] == true, "{placed:#}");

@@ -23,7 +23,7 @@ use tokio::sync::watch;
 pub use freshness::Freshness;
 pub use view::{counts, encode_metrics, views_by_id};
 
-pub const SUSPENDED: &str = "the control log was restored, or went back to a snapshot, and may lack recent holds: check `holdfast holds`, place missing ones, then run `holdfast resume-deletion`";
+pub const SUSPENDED: &str = "the control log was restored, or went back to a snapshot, and may lack recent holds: check `holdfast hold list`, place missing ones, then run `holdfast resume-deletion`";
 
 /// Applies the log's holds to the vault's retention, and tells `enforced` up to which entry.
 pub async fn enforce(

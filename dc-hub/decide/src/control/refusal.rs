@@ -165,10 +165,10 @@ pub enum CommandRefusal {
     #[error("site {site} already has the same hold, number {hold}")]
     DuplicateHold { site: SiteId, hold: HoldId },
     /// A site has so many at most.
-    #[error("site {0} has 32 holds already: release one first, see `holdfast holds {0}`")]
+    #[error("site {0} has 32 holds already: release one first, see `holdfast hold list {0}`")]
     TooManyHolds(SiteId),
     /// The hold doesn't exist or was released.
-    #[error("site {site} has no hold {hold} in force: see `holdfast holds {site}`")]
+    #[error("site {site} has no hold {hold} in force: see `holdfast hold list {site}`")]
     HoldNotFound { site: SiteId, hold: HoldId },
     /// The hold has not expired yet.
     #[error("hold {hold} of site {site} has not expired yet: release it to end it early")]
@@ -176,7 +176,7 @@ pub enum CommandRefusal {
     /// The site has confirmed outdated holds.
     #[error("site {0} confirmed an outdated list of holds")]
     HoldsOutdated(SiteId),
-    #[error("deletion is suspended: check `holdfast holds`, then run `holdfast resume-deletion`")]
+    #[error("deletion is suspended: check `holdfast hold list`, then run `holdfast resume-deletion`")]
     DeletionSuspended,
     #[error("the retention of site {0} has changed in the meantime: try again")]
     RetentionChanged(SiteId),

@@ -172,7 +172,7 @@ async fn rebuild_from_store(arguments: &RebuildArgs) -> Result<Rebuilt> {
         "{undone}Rebuilt the hub as {name} (node {node}){at}, with {sites} sites, from its backup of {written}:\n{notes}{daemon}\n\
          Sites reconnect once the hub's address in their configuration leads to this machine.\n\
          Run `holdfast review`, since what was closed last may be open again.\n\
-         Nothing is deleted until you have checked `holdfast holds` and run `holdfast resume-deletion`."
+         Nothing is deleted until you have checked `holdfast hold list` and run `holdfast resume-deletion`."
     );
     Ok(Rebuilt {
         ok: true,

@@ -312,8 +312,7 @@ fn pending_holds_are_shown_with_the_sites_they_wait_for() {
     assert!(text.contains(expected), "{text}");
     assert_eq!(problems.len(), 4, "what is pending is no fault by itself");
     let mut value = site();
-    let full =
-        "the disk is getting full, and nothing may be deleted: 3 MB are under holds, see `holdfast holds`";
+    let full = "the disk is getting full, and nothing may be deleted: 3 MB are under holds, see `holdfast hold list`";
     value["archive"]["retention"] =
         json!({ "kept_bytes": 3_000_000, "holds": 1, "stuck": true, "detail": full });
     value["holds"] = json!({ "trouble": "write holds.json: no space left" });

@@ -128,7 +128,7 @@ impl RetentionStatus {
 
 /// How much of the disk is used by holds, if any.
 pub(super) fn held_space_note(shown: &Retention) -> Option<String> {
-    let see = "see `holdfast holds`";
+    let see = "see `holdfast hold list`";
     match shown.kept_bytes {
         _ if shown.holds == 0 => None,
         Some(0) => None,

@@ -153,7 +153,7 @@ impl Pair {
                 "Raise pair.cameras_max or pair.rate_mbit_max in the site.toml of {partner}, or pair fewer cameras or their sub streams."
             ),
             PairedCameraState::SingleSession | PairedCameraState::NoSuchCamera => {
-                format!("Choose the other cameras with `holdfast pair {site} {partner} --camera CAMERA`.")
+                format!("Choose the other cameras with `holdfast pair add {site} {partner} --camera CAMERA`.")
             }
             PairedCameraState::DisconnectedAtSite => {
                 format!("Check the recorder of {site}, and its way to the camera.")

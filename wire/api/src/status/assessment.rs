@@ -355,7 +355,7 @@ impl ProblemKind {
             Self::PairDoesNotProtect => (
                 Warning,
                 "If the site's recorder fails, the partner has no copy that fills the gap.",
-                "Run `holdfast pairs` at the hub.",
+                "Run `holdfast pair list` at the hub.",
             ),
             Self::OnlyPartnerRecords => (
                 Warning,
