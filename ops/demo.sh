@@ -6,12 +6,8 @@
 #   ops/demo.sh [--for 60s | --stay] [--json] [--keep DIR]
 #
 # With --stay it prints a link to the web interface and runs until Ctrl-C.
-# Needs root (network namespaces). With --json the last line is one JSON object.
+# It needs no root, except where the system forbids user namespaces; there it asks sudo. With --json the last line is one JSON object.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 "$here/setup.sh"
-if [ "$(id -u)" = 0 ]; then
-    exec "$here/../target/debug/holdfast-demo" "$@"
-else
-    exec sudo "$here/../target/debug/holdfast-demo" "$@"
-fi
+exec "$here/../target/debug/holdfast-demo" "$@"

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# Makes a Debian 12 machine that has only Rust able to build, demonstrate and test Holdfast: system
-# packages, the RocksDB library (compiled once, kept outside the checkout), the web interface, then the build. Does nothing
-# when nothing changed. Everything it says goes to standard error.
+# Makes a Linux machine that has only Rust able to build, demonstrate and test Holdfast: system packages, the RocksDB library
+# (kept outside the checkout), cargo's configuration, the web interface, then the build. It installs only what is missing, and
+# only system packages need root: without it, it prints the line that installs them. Everything it says goes to standard error.
+# The demo and the quick tests work on Debian 12 and 13; the other modes need Debian 12.
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
 #   ops/setup.sh --text    what `ops/test.sh --text` needs: a linker and Python
+#   ops/setup.sh --quick   what `ops/test.sh --quick` needs: the same as the demo, and the test runner
 #   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, an ACME server, S3 servers, MediaMTX, the test runner
 #   ops/setup.sh --long    the same, and Firefox, buildah, Docker and docker-compose for the long tests
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint, actionlint
@@ -18,12 +20,13 @@ exec >&2
 cd "$(dirname "$0")/.."
 
 packages=(
-    g++ libclang-14-dev # RocksDB and its bindings
-    iproute2 nftables util-linux procps # network namespaces, cutting WANs, processes that end with us
+    g++ libclang-dev # RocksDB and its bindings
+    iproute2 nftables util-linux mount procps # network namespaces, cutting WANs, processes that end with us
     python3 python3-gi gir1.2-gstreamer-1.0 gir1.2-gst-plugins-base-1.0 gir1.2-gst-rtsp-server-1.0 # cameras
     gstreamer1.0-plugins-base gstreamer1.0-plugins-good gstreamer1.0-plugins-bad gstreamer1.0-plugins-ugly
     gstreamer1.0-libav
     ffmpeg # still pictures
+    tzdata git openssl # time zones, the commit in a version, the certificates of cameras
 )
 # Those Holdfast is measured beside.
 peers=(openssh-server openssh-client rsync rclone)
@@ -44,6 +47,10 @@ if [ "${1:-}" = --long ]; then
 fi
 case ${1:-} in
     --text) ;;
+    --quick)
+        tools+=(cargo-nextest@0.9.143) prebuilt+=(cargo-nextest=0.9.132)
+        build=("${programs[@]}")
+        ;;
     --tests)
         tools+=(cargo-nextest@0.9.143) prebuilt+=(cargo-nextest=0.9.132)
         packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy pebble python3-aiosmtpd python3-venv "${peers[@]}")
@@ -72,64 +79,35 @@ case ${1:-} in
         ;;
     "") build=("${programs[@]}") ;;
     *)
-        echo "usage: ops/setup.sh [--text | --tests | --long | --checks | --packages | --images | --release | --arm64 | --bench]"
+        echo "usage: ops/setup.sh [--text | --quick | --tests | --long | --checks | --packages | --images | --release | --arm64 | --bench]"
         exit 2
         ;;
 esac
 
 command -v cargo >/dev/null || { echo "cargo is missing: install Rust 1.95 or later first"; exit 1; }
-cache=${HOLDFAST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/holdfast}
-# As in ops/env.sh, which would wait for RocksDB.
-HOLDFAST_TOOLS=$cache/tools
-[ ! -d "$HOLDFAST_TOOLS/node/bin" ] || PATH=$HOLDFAST_TOOLS/node/bin:$PATH
+# Not ops/env.sh, which would wait for RocksDB.
+. ops/scripts/tools.sh
+cache=${HOLDFAST_TOOLS%/*}
 
 # Vite needs Node 20.19 or 22.12, and Debian 12 has 18.
 has_node() {
     command -v npm >/dev/null && [ "$(node -p process.features.require_module 2>/dev/null)" = true ]
 }
 
-as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
-
-# An ssh server is wanted as a program only; its package would start a service, now and at every boot, on a
-# machine whose owner asked for none. This is `systemctl mask` for a unit that is not there yet.
-mask() {
-    [ -e "/etc/systemd/system/$1" ] || as_root ln -s /dev/null "/etc/systemd/system/$1"
-}
-
-install_packages() {
-    local package state missing=()
-    for package in "$@"; do
-        state=$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null || true)
-        [ "$state" = installed ] || missing+=("$package")
-    done
-    [ ${#missing[@]} -gt 0 ] || return 0
-    echo "installing packages: ${missing[*]}"
-    [[ ${missing[*]} != *:arm64* ]] || as_root dpkg --add-architecture arm64
-    as_root apt-get update -q
-    if [[ " ${missing[*]} " == *" openssh-server "* ]]; then
-        as_root install -d /etc/systemd/system
-        mask ssh.service
-        mask ssh.socket
+# Lets plain cargo and editors use the library and the tools of ops/env.sh. A file that somebody else wrote is left alone.
+configure_cargo() {
+    local file=.cargo/config.toml heading="# ops/setup.sh writes this file." text
+    text="$heading
+[env]
+HOLDFAST_TOOLS = '$HOLDFAST_TOOLS'
+ROCKSDB_LIB_DIR = '$ROCKSDB_LIB_DIR'
+ROCKSDB_STATIC = '1'"
+    if [ -e $file ] && [ "$(head -n 1 $file)" != "$heading" ]; then
+        grep -q ROCKSDB_LIB_DIR $file || echo "$file is yours, so run \`. ops/env.sh\` before cargo, or add:${text#"$heading"}"
+    elif [ "$text" != "$(cat $file 2>/dev/null)" ]; then
+        mkdir -p .cargo
+        echo "$text" >$file
     fi
-    if [[ " ${missing[*]} " == *" haproxy "* ]]; then
-        as_root install -d /etc/systemd/system
-        mask haproxy.service
-    fi
-    # The tests start engines of their own.
-    if [[ " ${missing[*]} " == *" docker.io "* ]]; then
-        as_root install -d /etc/systemd/system
-        mask docker.service
-        mask docker.socket
-        mask containerd.service
-    fi
-    # Only its promtool is wanted.
-    if [[ " ${missing[*]} " == *" prometheus "* ]]; then
-        as_root install -d /etc/systemd/system
-        mask prometheus.service
-    fi
-    # RUNLEVEL says the same to machines without systemd.
-    as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 \
-        apt-get install -y -q --no-install-recommends "${missing[@]}"
 }
 
 prepare_sources() {
@@ -145,35 +123,43 @@ prepare_sources() {
         chmod +x "$HOLDFAST_TOOLS"/node/bin/*
         PATH=$HOLDFAST_TOOLS/node/bin:$PATH
     fi
-    ops/ui.sh
+    ops/scripts/ui.sh
     # Not sooner: it locks cargo's cache, from which RocksDB takes its sources.
     [ ${#build[@]} = 0 ] || cargo fetch --quiet --locked --target "$(rustc --print host-tuple)"
 }
 
 # What the next steps need.
 first=(g++ python3 util-linux)
-has_node || first+=(python3-pip)
-install_packages "${first[@]}"
-[ "${1:-}" != --text ] || exit 0
+if [ "${1:-}" = --text ]; then
+    exec ops/scripts/system-packages.sh "${first[@]}" git
+fi
+{ has_node && command -v micromamba >/dev/null; } || first+=(python3-pip)
+# Whoever has to install the packages by hand gets one line with all of them.
+{ [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; } || first+=("${packages[@]}")
+mapfile -t first < <(printf '%s\n' "${first[@]}" | sort -u)
+ops/scripts/system-packages.sh "${first[@]}"
 
 estimate=()
-compgen -G "$cache/rocksdb-*-zstd-O${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}-*/librocksdb.a" >/dev/null ||
+# Without a level the library is prebuilt, which takes seconds.
+[ -z "${HOLDFAST_ROCKSDB_OPT_LEVEL:-}" ] ||
+    compgen -G "$cache/rocksdb-*-zstd-O$HOLDFAST_ROCKSDB_OPT_LEVEL-*/librocksdb.a" >/dev/null ||
     estimate+=(--rocksdb "$cache/rocksdb-build")
 [ "${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}" != 2 ] || estimate+=(--optimised)
 case ${1:-} in
-    "") estimate+=(-- "${programs[@]}") ;;
+    "" | --quick) estimate+=(-- "${programs[@]}") ;;
     --bench) estimate+=(-- --workspace) ;;
 esac
-exec 8> >(/usr/bin/python3 ops/first-build/estimate.py "${estimate[@]}" || cat >/dev/null)
+exec 8> >(/usr/bin/python3 ops/scripts/estimate.py "${estimate[@]}" || cat >/dev/null)
 trap '[ $? = 0 ] || echo "setup: a step has failed; its error is further up"' EXIT
 
-# RocksDB keeps the processor busy while the others wait for the network. The pipes carry nothing: unlike jobs in the
+# These run side by side, since they mostly wait for the network. The pipes carry nothing: unlike jobs in the
 # background, the steps of a pipeline all end at Ctrl-C.
-install_packages "${packages[@]}" >&2 | prepare_sources >&2 | ops/rocksdb-cache.sh >/dev/null
+ops/scripts/system-packages.sh "${packages[@]}" >&2 | prepare_sources >&2 | ops/scripts/rocksdb-cache.sh >/dev/null
 
 . ops/env.sh
+[ -n "${HOLDFAST_ROCKSDB_OPT_LEVEL:-}" ] || configure_cargo
 for tool in "${prebuilt[@]}"; do
-    command -v "${tool%=*}" >/dev/null || ops/conda.sh "$tool" || true
+    command -v "${tool%=*}" >/dev/null || ops/scripts/conda.sh "$tool" || true
 done
 for tool in "${tools[@]}"; do
     command -v "${tool%@*}" >/dev/null || {
@@ -201,13 +187,13 @@ python_tools() {
     "$venv/bin/pip" install --quiet --no-deps --only-binary :all: --requirement "$requirements"
     cp "$requirements" "$venv"
 }
-case ${1:-} in --tests | --bench) ops/test-servers.sh ;; esac
+case ${1:-} in --tests | --bench) ops/scripts/test-servers.sh ;; esac
 # The API is tested against its description.
 [ "${1:-}" != --tests ] || python_tools tests/schemathesis
-! $long || ops/conda.sh docker-compose=5.5.1
-[ "${1:-}" != --release ] || ops/conda.sh syft=1.44.0
+! $long || ops/scripts/conda.sh docker-compose=5.5.1
+[ "${1:-}" != --release ] || ops/scripts/conda.sh syft=1.44.0
 if [ "${1:-}" = --checks ]; then
-    ops/conda.sh actionlint=1.7.12
+    ops/scripts/conda.sh actionlint=1.7.12
     python_tools ops/lint
     # Apart from the web interface's libraries, which every build installs.
     if ! cmp -s ops/lint/package-lock.json ops/lint/node_modules/.installed; then
@@ -219,6 +205,6 @@ fi
 
 if [ ${#build[@]} -gt 0 ]; then
     echo "building Holdfast"
-    [ -e target/debug/holdfast-demo ] || export RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/ops/first-build/rustc.sh}
+    [ -e target/debug/holdfast-demo ] || export RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/ops/scripts/first-rustc.sh}
     cargo build --locked --message-format json-render-diagnostics "${build[@]}" >&8
 fi

@@ -70,6 +70,7 @@ impl Site {
 
 #[test]
 fn nothing_is_downloaded_unless_the_statement_is_signed_and_line_and_disk_allow_it() {
+    let Some(_) = all_features::needs::program("minisign") else { return };
     let (mut site, stranger) = (Site::new(), Site::new());
     let (good, mut raised) = (site.offer("0.4.1-1", "amd64"), site.offer("0.3.0-1", "amd64"));
     raised.packages[0].signature = raised.packages[0].signature.replace("version=0.3", "version=0.5");
@@ -100,6 +101,7 @@ fn nothing_is_downloaded_unless_the_statement_is_signed_and_line_and_disk_allow_
 
 #[test]
 fn other_bytes_are_fetched_once_more_and_then_refused() {
+    let Some(_) = all_features::needs::program("minisign") else { return };
     let mut site = Site::new();
     let offer = site.offer("0.4.1-1", "amd64");
     let answers = [(); 2].map(|()| site.send(&offer, 0, b"the bytes of an attack", FREE_LINE));
@@ -112,6 +114,7 @@ fn other_bytes_are_fetched_once_more_and_then_refused() {
 
 #[test]
 fn a_download_that_the_hub_no_longer_asks_about_is_deleted() {
+    let Some(_) = all_features::needs::program("minisign") else { return };
     let mut site = Site::new();
     site.send(&site.offer("0.4.1-1", "amd64"), 0, &PACKAGE[..9], FREE_LINE);
     for (wait, left) in [(UNASKED_MAX / 2, 9), (UNASKED_MAX, 0)] {
@@ -122,6 +125,7 @@ fn a_download_that_the_hub_no_longer_asks_about_is_deleted() {
 
 #[test]
 fn a_download_outlives_the_agent_and_a_request_that_no_installer_takes_is_withdrawn() {
+    let Some(_) = all_features::needs::program("minisign") else { return };
     let mut site = Site::new();
     let offer = site.offer("0.4.1-1", "amd64");
     assert_eq!(site.send(&offer, 0, &PACKAGE[..9], FREE_LINE).received, 9);

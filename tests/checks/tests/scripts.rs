@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-const OPS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops");
+const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/scripts");
 
 #[test]
 fn the_compose_file_names_the_images_of_this_version() {
@@ -13,7 +13,7 @@ fn the_compose_file_names_the_images_of_this_version() {
 
 fn run_examples_of(script: &str) -> std::io::Result<()> {
     let tested = Command::new("/usr/bin/python3")
-        .args(["-B", "-m", "doctest", &format!("{OPS}/{script}")])
+        .args(["-B", "-m", "doctest", &format!("{SCRIPTS}/{script}")])
         .output()?;
     assert!(tested.status.success(), "{}", String::from_utf8_lossy(&tested.stdout));
     Ok(())
@@ -21,7 +21,7 @@ fn run_examples_of(script: &str) -> std::io::Result<()> {
 
 #[test]
 fn the_estimate_of_a_first_build_follows_the_machine() -> std::io::Result<()> {
-    run_examples_of("first-build/estimate.py")
+    run_examples_of("estimate.py")
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn each_long_test_is_in_one_part() -> std::io::Result<()> {
 
 #[test]
 fn a_first_build_changes_nothing_but_incremental_compilation() -> std::io::Result<()> {
-    let printed = Command::new(format!("{OPS}/first-build/rustc.sh"))
+    let printed = Command::new(format!("{SCRIPTS}/first-rustc.sh"))
         .args(["printf", "%s|", "-C", "opt-level=1", "-C", "incremental=/a b", "--cfg", "x=\"y z\"", ""])
         .output()?;
     assert_eq!(String::from_utf8_lossy(&printed.stdout), "-C|opt-level=1|--cfg|x=\"y z\"||");

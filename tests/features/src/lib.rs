@@ -2,3 +2,5 @@
 //! crate asks for all that the workspace uses, so `cargo test -p X` reuses the workspace's libraries.
 //!
 //! It is only ever a dev-dependency, so no program grows or waits for it.
+
+pub mod needs;

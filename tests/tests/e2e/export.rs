@@ -14,8 +14,18 @@ use testbed::oracle;
 use wire::UnixMicros;
 
 #[test]
+fn an_export_across_a_cut_verifies_and_decodes() {
+    export_across_a_cut(|_, _| Ok(()));
+}
+
+#[test]
 fn an_export_across_a_cut_is_what_the_camera_sent_and_plays() {
     holdfast_tests::browser::isolate_network();
+    export_across_a_cut(plays);
+}
+
+/// `check_further` gets the verified file and its length in seconds.
+fn export_across_a_cut(check_further: fn(&Path, f64) -> anyhow::Result<()>) {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -44,7 +54,9 @@ fn an_export_across_a_cut_is_what_the_camera_sent_and_plays() {
         ensure!(report.from_us <= from.0 && to.0 <= report.to_us, "not all of the range: {report:?}");
         let frames = is_what_was_sent(&file, &accounts[0])?;
         ensure!(frames == report.frames, "{frames} frames, {} as the proof has it", report.frames);
-        plays(&file, frames as u64, UnixMicros(report.to_us).since(UnixMicros(report.from_us)).as_secs_f64())
+        let decoded = decoded_frames(file.to_str().context("the file's name is UTF-8")?)?;
+        ensure!(decoded == frames as u64, "{frames} frames, of which ffmpeg decodes {decoded}");
+        check_further(&file, UnixMicros(report.to_us).since(UnixMicros(report.from_us)).as_secs_f64())
     });
 }
 
@@ -68,9 +80,7 @@ fn is_what_was_sent(file: &Path, account: &CameraAccount) -> anyhow::Result<usiz
     Ok(exported.len())
 }
 
-fn plays(file: &Path, frames: u64, seconds: f64) -> anyhow::Result<()> {
-    let decoded = decoded_frames(file.to_str().context("the file's name is UTF-8")?)?;
-    ensure!(decoded == frames, "{frames} frames, of which ffmpeg decodes {decoded}");
+fn plays(file: &Path, seconds: f64) -> anyhow::Result<()> {
     vlc_plays(file, seconds)?;
     let played = chromium_plays(file)?;
     ensure!((played.width, played.height) == (128, 72), "Chromium shows {played:?}");

@@ -81,7 +81,7 @@ fn schemathesis(scene: &Scene, side: Side, names: &Value, options: &[&str]) -> a
         Side::Site => (scene.rig.site_http(0), &scene.rig.sites[0].archive),
     };
     let token = std::fs::read_to_string(data.join("http-token"))?;
-    let tools = std::env::var("HOLDFAST_TOOLS").context("run `. ops/env.sh` first")?;
+    let tools = std::env::var("HOLDFAST_TOOLS").context("run `ops/setup.sh --tests` first")?;
     let output = Command::new("setpriv")
         .args(["--pdeathsig", "KILL", &format!("{tools}/schemathesis/bin/schemathesis")])
         .args(["run", &format!("{base}/api/v1/openapi.json"), "--checks", CHECKS])

@@ -1,9 +1,10 @@
 //! Discovery against a real DNS server, Debian's dnsmasq.
 
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
+
+use all_features::needs;
 
 use super::*;
 use crate::clock;
@@ -19,9 +20,7 @@ struct Dns {
 impl Dns {
     /// Starts one and waits until it answers. `port` 0 takes a free one.
     async fn start(port: u16, records: &[&str]) -> Self {
-        let program = ["/usr/sbin/dnsmasq", "/usr/bin/dnsmasq", "/usr/local/sbin/dnsmasq"];
-        let program = program.into_iter().find(|path| Path::new(path).exists());
-        let program = program.expect("dnsmasq is not installed: run ops/setup.sh");
+        let program = needs::program("dnsmasq").unwrap();
         let port = if port == 0 { free_port() } else { port };
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port);
         let child = Command::new(program)
@@ -93,6 +92,7 @@ async fn literal_addresses_need_no_dns() {
 
 #[tokio::test]
 async fn a_host_name_gives_all_its_addresses() {
+    let Some(_) = needs::program("dnsmasq") else { return };
     let dns = Dns::start(0, &["--host-record=hub.example.test,127.0.0.1,::1"]).await;
     let found = dns.discovery("hub.example.test:7443").resolve(clock::wall()).await;
     assert_eq!(found, Ok(live(&["127.0.0.1:7443", "[::1]:7443"])));
@@ -107,6 +107,7 @@ async fn localhost_resolves_through_the_system_resolver() {
 
 #[tokio::test]
 async fn srv_targets_come_by_priority_and_those_without_address_are_left_out() {
+    let Some(_) = needs::program("dnsmasq") else { return };
     let records = [
         &format!("--srv-host={SRV},hub3.example.test,7003,30,5"),
         &format!("--srv-host={SRV},hub1.example.test,7001,10,5"),
@@ -123,6 +124,7 @@ async fn srv_targets_come_by_priority_and_those_without_address_are_left_out() {
 
 #[tokio::test]
 async fn without_dns_the_last_good_answer_serves_and_a_new_one_replaces_it() {
+    let Some(_) = needs::program("dnsmasq") else { return };
     let srv = format!("--srv-host={SRV},hub1.example.test,7443,10,5");
     let dns = Dns::start(0, &[&srv, "--host-record=hub1.example.test,127.0.0.1"]).await;
     let mut discovery = dns.discovery(SRV);
@@ -145,6 +147,7 @@ async fn without_dns_the_last_good_answer_serves_and_a_new_one_replaces_it() {
 
 #[tokio::test]
 async fn srv_records_are_found_although_the_first_name_server_denies_them() {
+    let Some(_) = needs::program("dnsmasq") else { return };
     let srv = format!("--srv-host={SRV},hub1.example.test,7443,10,5");
     let knowing = Dns::start(0, &[&srv, "--host-record=hub1.example.test,127.0.0.1"]).await;
     // Two servers are asked at once.
@@ -170,6 +173,7 @@ impl AddressCache for MemoryCache {
 
 #[tokio::test]
 async fn the_last_good_answer_survives_a_restart_and_a_withdrawn_record() {
+    let Some(_) = needs::program("dnsmasq") else { return };
     let cache = MemoryCache::default();
     let srv = format!("--srv-host={SRV},hub1.example.test,7443,10,5");
     let dns = Dns::start(0, &[&srv, "--host-record=hub1.example.test,127.0.0.1"]).await;

@@ -132,6 +132,7 @@ mod tests {
 
     #[test]
     fn the_order_is_that_of_dpkg() {
+        let Some(dpkg) = all_features::needs::program("dpkg") else { return };
         let texts = "0.4.0-1 0.4.0 0.4.0-0 0.4.00-1 0.4.0-2 0.4.0-10 0.4.1~rc1-1 0.4.1~~ 0.4.1-1 0.4.1a-1 0.4.1+b-1 \
                      0.4.1.0-1 0.10.0-1 0.4-1-1 1:0.1-1 0:0.4.0-1 99999999999999999999999.1";
         let mut versions: Vec<Version> = texts.split(' ').map(|text| text.parse().unwrap()).collect();
@@ -139,7 +140,7 @@ mod tests {
         for [earlier, later] in versions.array_windows() {
             let relation = if earlier == later { "eq" } else { "lt" };
             let arguments = ["--compare-versions", earlier.as_str(), relation, later.as_str()];
-            assert!(Command::new("dpkg").args(arguments).status().unwrap().success(), "{arguments:?}");
+            assert!(Command::new(&dpkg).args(arguments).status().unwrap().success(), "{arguments:?}");
         }
     }
 

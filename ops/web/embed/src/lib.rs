@@ -14,7 +14,7 @@ const SOURCES: [&str; 5] = ["src", "index.html", "package-lock.json", "svelte.co
 /// The lints write it anew in each run, and it holds only types.
 const GENERATED: &str = "schema.d.ts";
 
-/// Runs `ops/ui.sh`, and gives the name and content of each file that it makes, as a `&'static [(&str, &[u8])]`. If the script
+/// Runs `ops/scripts/ui.sh`, and gives the name and content of each file that it makes, as a `&'static [(&str, &[u8])]`. If the script
 /// fails, it warns and gives no files: the daemons still work, and their page says what is missing. Use it only in a `main.rs`.
 #[proc_macro]
 pub fn files(_: TokenStream) -> TokenStream {
@@ -40,11 +40,11 @@ pub fn files(_: TokenStream) -> TokenStream {
 
 /// The entries of the list, as code.
 fn build(folder: &Path) -> Result<String, String> {
-    Command::new("npm").arg("--version").output().map_err(|_| "install Node.js 20.19 or later with npm")?;
-    let built =
-        Command::new(folder.join("../ui.sh")).output().map_err(|error| format!("ops/ui.sh: {error}"))?;
+    let built = Command::new(folder.join("../scripts/ui.sh"))
+        .output()
+        .map_err(|error| format!("ops/scripts/ui.sh: {error}"))?;
     if !built.status.success() {
-        return Err(format!("ops/ui.sh has failed:\n{}", String::from_utf8_lossy(&built.stderr)));
+        return Err(format!("ops/scripts/ui.sh has failed:\n{}", String::from_utf8_lossy(&built.stderr)));
     }
     let (made, mut entries) = (folder.join("dist/web"), String::new());
     for file in files_in(&made) {

@@ -52,6 +52,9 @@ pub(crate) fn shell(script: &str) {
 
 /// Runs `test` in the gateway's namespace. Hub nodes listen on its loopback interface.
 pub(crate) fn in_shop(name: &str, test: impl AsyncFnOnce(Shop) + Send) {
+    if !all_features::needs::root() {
+        return;
+    }
     let names = ["gateway", "lan"].map(|kind| format!("hfw-{}-{name}-{kind}", std::process::id()));
     let [own, lan] = names.each_ref().map(|name| OwnedNamespace::new(name).unwrap());
     let run = || {

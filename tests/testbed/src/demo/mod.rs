@@ -2,6 +2,7 @@
 //! down and cuts a WAN, loses a node with its disks, kills a recorder, and finally compares every frame.
 
 mod account;
+mod namespace;
 mod node_loss;
 mod show;
 mod stored;
@@ -39,6 +40,9 @@ pub(super) struct Args {
     /// Keep the recordings in this folder, which must not exist yet
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
+    /// Standard input is a listening socket, whose connections are for the hub
+    #[arg(long, hide = true)]
+    relay_input: bool,
 }
 
 /// The results; scripts rely on the JSON keys.
@@ -100,6 +104,7 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     if args.length.is_some_and(|length| length < LENGTH_MIN) {
         bail!("--for must be at least {} s", LENGTH_MIN.as_secs());
     }
+    namespace::enter()?;
     let scratch = tempfile::Builder::new().prefix("holdfast-demo-").tempdir().context("make a folder")?;
     let dir = match &args.keep {
         Some(dir) if dir.exists() => bail!("{} exists already: choose another folder", dir.display()),
@@ -114,7 +119,15 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     let mut rig = Rig::with_plan(&dir, RigPlan::new(NODES, sites(args.stay)?, settings))?;
     let store = TestStore::start(StoreKind::Directory, &dir)?;
     store.configure(&rig.hubs, "")?;
+    let web_address = if args.relay_input {
+        namespace::relay(runtime.handle(), rig.hubs[0].http())
+            .context("relay browsers to the hub")?
+            .to_string()
+    } else {
+        rig.hub_http.clone()
+    };
     let mut demo = Demo {
+        web_address,
         store,
         runtime: runtime.handle().clone(),
         show: ProgressDisplay::new(),
@@ -158,6 +171,8 @@ fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
 }
 
 struct Demo {
+    /// Where programs outside the demo reach the first hub node.
+    web_address: String,
     store: TestStore,
     runtime: tokio::runtime::Handle,
     show: ProgressDisplay,
@@ -193,10 +208,10 @@ impl Demo {
         self.show.say("starting three hub nodes with a store, two sites, four cameras and a camera gateway");
         rig.start()?;
         self.store.init(&rig.hubs[0])?;
-        let invitation = args.stay.then(|| invite(rig)).transpose()?;
+        let invitation = args.stay.then(|| invite(rig, &self.web_address)).transpose()?;
         match &invitation {
             Some(invitation) => self.show.say(invitation),
-            None => self.show.print_urls(rig)?,
+            None => self.show.print_urls(rig, &self.web_address)?,
         }
         let recording = || all_recording(rig);
         wait_until("all cameras are recorded at the hub", Duration::from_secs(60), recording)?;
@@ -306,11 +321,11 @@ impl Demo {
 }
 
 /// Creates an administrator, and returns a line with a link that fills in the sign-in form.
-fn invite(rig: &Rig) -> anyhow::Result<String> {
+fn invite(rig: &Rig, web_address: &str) -> anyhow::Result<String> {
     let password = format!("{:032x}", u128::from_le_bytes(wire::clock::random_id()));
     let grant = json!({ "role": "administrator", "scope": "all", "export": true });
     rig.hub()?.post("/users", &json!({ "user": "demo", "password": password, "grants": [grant] }))?;
-    Ok(format!("\n    open http://{}/sign-in#user=demo&password={password}\n", rig.hub_http))
+    Ok(format!("\n    open http://{web_address}/sign-in#user=demo&password={password}\n"))
 }
 
 /// Whether the standby can record all cameras of the site, and the site is healthy.

@@ -30,9 +30,9 @@ impl ProgressDisplay {
         }
     }
 
-    pub(super) fn print_urls(&self, rig: &Rig) -> anyhow::Result<()> {
+    pub(super) fn print_urls(&self, rig: &Rig, hub: &str) -> anyhow::Result<()> {
         let token = std::fs::read_to_string(rig.vault.join("http-token"))?;
-        let (hub, token) = (&rig.hub_http, token.trim());
+        let token = token.trim();
         self.say(&format!("status    http://{hub}/api/v1/status?token={token}"));
         if let Some(site) = rig.sites.first()
             && let Some(camera) = site.cameras.first()

@@ -190,13 +190,13 @@ pub mod programs {
                 Self::Fourth => "d11159c3",
                 Self::Fifth => "634ffe54",
             };
-            built_by("ops/release-cache.sh", &[commit])
+            built_by("ops/scripts/release-cache.sh", &[commit])
         }
     }
 
     /// The folder with an optimised hub and site agent of this source. They are built if they are out of date.
     pub fn optimised() -> anyhow::Result<PathBuf> {
-        built_by("ops/optimised.sh", &[])
+        built_by("ops/scripts/optimised.sh", &[])
     }
 
     fn built_by(script: &str, arguments: &[&str]) -> anyhow::Result<PathBuf> {
@@ -266,18 +266,23 @@ pub mod programs {
             .with_context(|| format!("{name} is not beside {}: build it first (ops/setup.sh)", own.display()))
     }
 
-    /// A script of the checkout, with the interpreter that has Debian's modules.
-    pub fn python(script: &str) -> anyhow::Result<Vec<String>> {
+    /// A file of the checkout in which this program was built or started.
+    pub fn in_checkout(script: &str) -> anyhow::Result<PathBuf> {
         let own = std::env::current_exe().context("find this program")?;
         let mut places = own.ancestors().map(Path::to_owned).collect::<Vec<_>>();
         places.extend(std::env::current_dir());
         let found = places.iter().map(|place| place.join(script)).find(|path| path.is_file());
-        let found = found.with_context(|| format!("{script} is not to be found: start from the checkout"))?;
+        found.with_context(|| format!("{script} is not to be found: start from the checkout"))
+    }
+
+    /// A script of the checkout, with the interpreter that has Debian's modules.
+    pub fn python(script: &str) -> anyhow::Result<Vec<String>> {
+        let found = in_checkout(script)?;
         ensure!(Path::new("/usr/bin/python3").exists(), "python3 is missing: run ops/setup.sh");
         Ok(vec!["/usr/bin/python3".to_owned(), text(found)])
     }
 
-    /// A server on `PATH`, or where `ops/test-servers.sh` puts it.
+    /// A server on `PATH`, or where `ops/scripts/test-servers.sh` puts it.
     pub fn tool(name: &str) -> anyhow::Result<PathBuf> {
         let variable = |name| std::env::var_os(name).map(PathBuf::from);
         let caches = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
@@ -285,7 +290,7 @@ pub mod programs {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let folders = std::env::split_paths(&path).chain(cache.map(|cache| cache.join("tools/bin")));
         let found = folders.map(|folder| folder.join(name)).find(|file| file.is_file());
-        found.with_context(|| format!("{name} is missing: run ops/test-servers.sh --garage"))
+        found.with_context(|| format!("{name} is missing: run ops/scripts/test-servers.sh --garage"))
     }
 
     /// For a test that does less without this [`tool`]. Panics if it is missing while `CI` is set, where nobody reads the note.

@@ -1,4 +1,4 @@
-//! Motion and the example module on a public clip of people walking. `ops/test-analytics.sh` fetches what they need.
+//! Motion and the example module on a public clip of people walking. `ops/scripts/test-analytics.sh` fetches what they need.
 
 use std::fs::File;
 use std::ops::Range;
@@ -23,7 +23,7 @@ const MODEL_PATIENCE: Duration = Duration::from_secs(240);
 fn fetched(name: &str) -> anyhow::Result<PathBuf> {
     let tools = std::env::var_os("HOLDFAST_TOOLS").context("source ops/env.sh first")?;
     let path = Path::new(&tools).join("analytics").join(name);
-    ensure!(path.exists(), "{} is missing: run ops/test-analytics.sh", path.display());
+    ensure!(path.exists(), "{} is missing: run ops/scripts/test-analytics.sh", path.display());
     Ok(path)
 }
 

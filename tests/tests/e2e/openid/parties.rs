@@ -19,7 +19,7 @@ pub(super) struct Provider {
 
 impl Provider {
     pub(super) fn start(redirect: &str) -> anyhow::Result<Self> {
-        let tools = std::env::var("HOLDFAST_TOOLS").context("run `. ops/env.sh` first")?;
+        let tools = std::env::var("HOLDFAST_TOOLS").context("run `ops/setup.sh --tests` first")?;
         let script = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("openid/provider.mjs");
         let modules = format!("{tools}/openid/node_modules");
         let mut node = Command::new("setpriv");

@@ -2,7 +2,7 @@
 # Prints the folder with the programs of an earlier release, which the tests of updates run beside today's. Builds them
 # once from the repository's history, outside every target folder; that takes about as long as a first build.
 #
-#   ops/release-cache.sh [COMMIT]    by default 1928378e
+#   ops/scripts/release-cache.sh [COMMIT]    by default 1928378e
 #
 # HOLDFAST_PREVIOUS_RELEASE names a folder that has the programs of 1928378e already, for example where the history is shallow.
 set -euo pipefail
@@ -12,7 +12,7 @@ if [ "$release" = 1928378e ] && [ -n "${HOLDFAST_PREVIOUS_RELEASE:-}" ]; then
     realpath --canonicalize-existing "$HOLDFAST_PREVIOUS_RELEASE"
     exit
 fi
-root=$(cd "$(dirname "$0")/.." && pwd)
+root=$(cd "$(dirname "$0")/../.." && pwd)
 cache=${HOLDFAST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/holdfast}
 folder=$cache/release-$release
 

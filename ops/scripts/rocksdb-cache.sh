@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Builds librocksdb.a once, outside every target folder, from the sources of the librocksdb-sys that
-# Cargo.lock names, and prints the folder that holds it. Compiling it takes minutes;
-# every clean clone on the same machine then links it in seconds.
+# Provides librocksdb.a once, outside every target folder, and prints the folder that holds it. Development takes a
+# prebuilt library if it can (rocksdb-prebuilt.sh). Otherwise, and always for packages and benchmarks, this compiles
+# the sources of the librocksdb-sys that Cargo.lock names, which takes minutes. HOLDFAST_ROCKSDB_OPT_LEVEL=1 asks for
+# the compiled library in development, too.
 #
 # The sources are compiled about sixty to a unit, which takes a quarter of the time that the crate's own
 # build script needs: most of it goes into headers. The defines are those of that script for Linux.
@@ -9,7 +10,7 @@
 # The cache key is everything the result depends on: crate version, optimisation level, choice of sources, target, C++ compiler.
 # The library is published by a rename, so a build that is cut short leaves no half library.
 set -euo pipefail
-root=$(cd "$(dirname "$0")/.." && pwd)
+root=$(cd "$(dirname "$0")/../.." && pwd)
 cache=${HOLDFAST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/holdfast}
 locked() { awk -v name="$1" '$0 == "name = \"" name "\"" { getline; gsub(/version = |"/, ""); print; exit }' "$root/Cargo.lock"; }
 version=${1:-$(locked librocksdb-sys)}
@@ -30,6 +31,16 @@ busy+='|util/(cleanable|coding|comparator|crc32c|crc32c_arm64|hash|thread_local|
 unused='^(tools/|test_util/transaction|table/sst_file_dumper|utilities/transactions/(lock|optimistic|pessimistic|transaction|write)'
 unused+='|utilities/(backup|blob_db|cache_dump|cassandra|fault_injection|persistent_cache|simulator_cache))'
 [ "$opt_level" != 1 ] || lib+=-$(cksum <<<"$busy$unused" | cut -d ' ' -f 1)
+
+# A machine that had to compile the library keeps it, so that it doesn't ask the network again at every call.
+if [ -z "${HOLDFAST_ROCKSDB_OPT_LEVEL:-}" ]; then
+    prebuilt=$root/ops/scripts/rocksdb-prebuilt.sh
+    folder=$cache/rocksdb-$version-prebuilt-$target-cxx$compiler-$(cat "$prebuilt" "${prebuilt%.sh}.cc" | cksum | cut -d ' ' -f 1)
+    if [ -d "$folder" ] || { [ ! -f "$lib/librocksdb.a" ] && "$prebuilt" "${version#*+}" "$target" "$folder"; }; then
+        echo "$folder"
+        exit
+    fi
+fi
 
 if [ ! -f "$lib/librocksdb.a" ]; then
     mkdir -p "$cache"

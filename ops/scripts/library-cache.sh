@@ -2,13 +2,13 @@
 # Gives new target folders the third-party libraries, compiled for the tests and for clippy. Like RocksDB, they are compiled once
 # and kept outside the checkout. A folder that has a build already is left alone.
 #
-#   ops/library-cache.sh FOLDER...
+#   ops/scripts/library-cache.sh FOLDER...
 #
 # The cache is a target folder in which only tests/features is ever built. So it has none of Holdfast's code, and cargo itself
 # decides what is out of date, there and in each copy.
 set -euo pipefail
 exec >&2
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 . ops/env.sh
 cache=${HOLDFAST_TOOLS%/*}
 libraries=$cache/libraries-$(rustc -vV | cksum | cut -d ' ' -f 1)

@@ -3,10 +3,10 @@
 # of people walking, PyTorch from conda-forge, and a model from Hugging Face. `ops/test.sh --long` runs this.
 set -euo pipefail
 exec >&2
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 . ops/env.sh
 
-conda=$PWD/ops/conda.sh
+conda=$PWD/ops/scripts/conda.sh
 folder=$HOLDFAST_TOOLS/analytics
 mkdir -p "$folder"
 cd "$folder"

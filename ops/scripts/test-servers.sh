@@ -3,17 +3,17 @@
 # It takes those on PATH, else conda-forge's, else Garage from its sources. Without MinIO, the tests use Garage and leave out locks
 # and versions; without MediaMTX, they leave it out. With CI set, they fail instead. `ops/setup.sh --tests` runs this.
 #
-#   ops/test-servers.sh            at least one S3 server
-#   ops/test-servers.sh --garage   Garage in any case, for the long tests
+#   ops/scripts/test-servers.sh            at least one S3 server
+#   ops/scripts/test-servers.sh --garage   Garage in any case, for the long tests
 set -euo pipefail
 exec >&2
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 . ops/env.sh
 
 has() { command -v "$1" >/dev/null; }
 
 # conda-forge doesn't have each for every processor.
-provide() { has "$2" || ops/conda.sh "$@" || echo "$2 could not be installed"; }
+provide() { has "$2" || ops/scripts/conda.sh "$@" || echo "$2 could not be installed"; }
 
 provide minio-server=2025.01.20.14.49.07 minio
 # It calls itself mc, like Midnight Commander.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints the bill of materials of Holdfast's programs, as CycloneDX.
 
-    ops/sbom.py VERSION
+    ops/scripts/sbom.py VERSION
 
 Syft reads the lock files. They lack the crates' licences and the C and C++ code inside crates, and they also have what
 only tests, builds or other systems need. All three are corrected with what cargo knows.
@@ -18,7 +18,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any, NamedTuple
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 LOCK_FILES = ["Cargo.lock", "ops/web/package-lock.json"]
 PROGRAMS = {"dc-hub", "site-agent", "holdfast-gateway", "holdfast-installer", "holdfast-ops"}
 TARGETS = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"]
@@ -89,7 +89,7 @@ def scan(version: str) -> Json:
 def component_of(library: Bundled, crate: Crate) -> Json:
     version = crate.version.partition("+")[2].removeprefix("zstd.")
     if not version:
-        sys.exit(f"ops/sbom.py: the version of {crate.name}, {crate.version}, no longer names that of {library.name}")
+        sys.exit(f"ops/scripts/sbom.py: the version of {crate.name}, {crate.version}, no longer names that of {library.name}")
     purl = f"pkg:github/{library.repository}@v{version}"
     return {
         "bom-ref": purl,
@@ -133,7 +133,7 @@ def main() -> None:
             correct(bill, linked_crates())
             print(json.dumps(bill, indent=1))
         case _:
-            sys.exit("usage: ops/sbom.py VERSION")
+            sys.exit("usage: ops/scripts/sbom.py VERSION")
 
 
 if __name__ == "__main__":

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Installs what Debian 12 lacks from conda-forge. It uses micromamba, or without that py-rattler, the conda project's client on
-# PyPI, which needs Debian's python3-venv.
+# PyPI, which needs pip. It needs no root.
 #
-#   ops/conda.sh NAME=VERSION [PROGRAM [FILE]]   a program, into the tools folder of ops/env.sh; does nothing if it is there.
+#   ops/scripts/conda.sh NAME=VERSION [PROGRAM [FILE]]   a program, into the tools folder of ops/env.sh; does nothing if it is there.
 #                                                PROGRAM is its name there, and FILE that in the package, if they aren't NAME
-#   ops/conda.sh --prefix FOLDER PACKAGE...      an environment, into a folder that isn't there yet
+#   ops/scripts/conda.sh --prefix FOLDER PACKAGE...      an environment, into a folder that isn't there yet
 set -euo pipefail
 exec >&2
 
@@ -16,9 +16,9 @@ create() { # FOLDER PACKAGE...
     fi
     client=$(mktemp -d)
     trap 'rm -rf "$client"' EXIT
-    /usr/bin/python3 -m venv "$client"
-    "$client/bin/pip" install --quiet --no-deps --only-binary :all: py-rattler==0.28.0
-    "$client/bin/python" - "$@" <<'PYTHON'
+    /usr/bin/python3 -m pip install --quiet --no-deps --only-binary :all: --root-user-action ignore \
+        --target "$client" py-rattler==0.28.0
+    PYTHONPATH=$client /usr/bin/python3 - "$@" <<'PYTHON'
 import asyncio, os, sys
 from rattler import VirtualPackage, install, solve
 records = asyncio.run(solve(["conda-forge"], sys.argv[2:], virtual_packages=VirtualPackage.detect()))
@@ -33,7 +33,7 @@ if [[ $# -ge 3 && $1 == --prefix && ! -e $2 ]]; then
     exit
 fi
 if [[ $# -gt 3 || ${1:-} != ?*=?* ]]; then
-    echo "usage: ops/conda.sh (NAME=VERSION [PROGRAM [FILE]] | --prefix NEW-FOLDER PACKAGE...)"
+    echo "usage: ops/scripts/conda.sh (NAME=VERSION [PROGRAM [FILE]] | --prefix NEW-FOLDER PACKAGE...)"
     exit 2
 fi
 tools=${HOLDFAST_TOOLS:?source ops/env.sh first}
