@@ -113,7 +113,7 @@ async fn ask_for_approval(
     if !dry_run.is_set() && !state.keeps_requested(&request.site, &id) {
         caveats.push(match state.format() < LogFormat::REQUEST_HOLDS {
             true => "its footage can expire meanwhile, since not all hub nodes are updated",
-            false => "its footage can expire meanwhile, since it is more than is kept without an approval",
+            false => "its footage can expire meanwhile, since it is more than is kept without an approval, or is being deleted already",
         });
     }
     let waits = match caveats.is_empty() {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use access::Approval;
 use wire::UnixMicros;
-use wire::holds::REQUEST_HOLD_IDS_FROM;
+use wire::holds::{HOLD_CAMERAS_MAX, HOLDS_MAX, REQUEST_HOLD_IDS_FROM};
 
 use super::{ControlState, LogPosition};
 use crate::control::format::LogFormat;
@@ -47,9 +47,11 @@ impl Use {
 }
 
 impl ControlState {
-    /// Whether the footage of the request with this id is kept.
+    /// Whether the footage of the request with this id is kept. It isn't if the deletion of some was decided before.
     pub fn keeps_requested(&self, site: &SiteId, request: &str) -> bool {
-        self.site(site).zip(hold_id(request)).is_some_and(|(site, id)| site.request_holds.contains_key(&id))
+        self.site(site).zip(hold_id(request)).is_some_and(|(known, id)| {
+            known.request_holds.contains_key(&id) && self.hold_certain_from(site, id).is_none()
+        })
     }
 
     /// Call it after each change of accounts, since changing an account ends its requests.
@@ -59,6 +61,9 @@ impl ControlState {
         }
         let mut by_site = BTreeMap::<SiteId, BTreeMap<HoldId, HoldSpec>>::new();
         for ((site, id), order) in self.request_holds_at(at.time) {
+            if self.site(&site).is_some_and(|known| !known.request_holds.contains_key(&id)) {
+                self.add_request_hold(&site, id, &order, at);
+            }
             by_site.entry(site).or_default().insert(id, order);
         }
         for (name, site) in self.sites.iter_mut() {
@@ -69,6 +74,22 @@ impl ControlState {
                 site.holds_revision = at.index;
             }
         }
+    }
+
+    /// A later hold relies on what this one has kept, so it has to be known for what this one comes too late.
+    fn add_request_hold(&mut self, name: &SiteId, id: HoldId, order: &HoldSpec, at: LogPosition) {
+        self.note_late_hold(name, id, order);
+        if let Some(site) = self.sites.get_mut(name).map(Arc::make_mut) {
+            site.request_holds.insert(id, order.clone());
+            site.holds_revision = at.index;
+        }
+    }
+
+    /// Whether the site can be told of one more hold without losing another, and without keeping cameras that it doesn't name.
+    fn fits_site(&self, site: &SiteId, order: &HoldSpec, holds: &Holds) -> bool {
+        let placed = self.holds_in_force(site).iter().filter(|(id, _)| id.0 < REQUEST_HOLD_IDS_FROM).count();
+        let requested = holds.range((site.clone(), HoldId(0))..=(site.clone(), HoldId(u64::MAX))).count();
+        placed + requested < HOLDS_MAX && order.cameras.len() <= HOLD_CAMERAS_MAX
     }
 
     fn request_holds_at(&self, now: UnixMicros) -> Holds {
@@ -99,7 +120,8 @@ impl ControlState {
             let Some(order) = order_of(approval) else { continue };
             if approval.approved_by.is_none() {
                 let of_account = used.entry(order.by.clone()).or_default();
-                if holds.len() >= HUB_HOLDS_MAX || !of_account.with(&order).is_allowed() {
+                let has_room = holds.len() < HUB_HOLDS_MAX && self.fits_site(&key.0, &order, &holds);
+                if !has_room || !of_account.with(&order).is_allowed() {
                     continue;
                 }
                 *of_account = of_account.with(&order);

@@ -11,8 +11,10 @@ use wire::holds::{HOLDS_MAX, check_limits};
 
 use super::waits::{WAIT, waiting_hub};
 use super::*;
-use crate::control::{HoldSpec, LogFormat};
+use crate::control::expiry::Expire;
+use crate::control::{HoldId, HoldSpec, LogFormat};
 use crate::fixtures::secs;
+use crate::{CameraId, NodeId};
 
 const WEEK: Duration = Duration::from_hours(7 * 24);
 const LASTS_S: u32 = 5000;
@@ -113,7 +115,7 @@ fn requests_neither_pile_up_nor_take_the_room_of_holds() {
         ask(&mut log, &number.to_string(), "gus", 1, 1);
         change(&mut log, ApprovalCommand::End { id: number.to_string() });
     }
-    assert_eq!(log.state.holds_in_force(&site(1)).len(), 40);
+    assert_eq!(log.state.holds_in_force(&site(1)).len(), HOLDS_MAX, "none has pushed another off the site");
     let order = HoldSpec { reason: "a case".into(), ..log.state.holds_in_force(&site(1))[0].1.clone() };
     log.must(ControlCommand::PlaceHold { site: site(1), order });
     assert_eq!(sent(&log).holds.len(), HOLDS_MAX);
@@ -121,10 +123,30 @@ fn requests_neither_pile_up_nor_take_the_room_of_holds() {
 }
 
 #[test]
-fn a_site_takes_a_request_for_more_cameras_than_a_hold_can_name() {
+fn a_site_keeps_more_cameras_than_a_hold_can_name_only_with_an_approval() {
     let mut log = hub_of_format(LogFormat::REQUEST_HOLDS);
-    assert!(ask(&mut log, "1", "gus", 64, 1));
+    assert!(!ask(&mut log, "1", "gus", 64, 1));
+    change(&mut log, ApprovalCommand::Approve { id: "1".into(), by: name("wim") });
+    assert_eq!(sent(&log).holds.len(), 1);
     assert_eq!(check_limits(&sent(&log)), Ok(()));
+}
+
+#[test]
+fn a_request_that_came_too_late_makes_no_later_hold_certain() {
+    let mut log = hub_of_format(LogFormat::REQUEST_HOLDS);
+    log.must(ControlCommand::SetVault { site: site(1), node: NodeId(1) });
+    let till = CameraId::new(format!("{}/till-0", site(1))).unwrap();
+    log.must(ControlCommand::Expire(Box::new(Expire {
+        site: site(1),
+        keeper: NodeId(1),
+        marks: [(till, UnixMicros(0) + secs(60))].into(),
+        planned_under: log.state.store_retention(&site(1)),
+        now: None,
+    })));
+    assert!(!ask(&mut log, "1", "gus", 1, 1));
+    let order = HoldSpec { reason: "a case".into(), ..log.state.holds_in_force(&site(1))[0].1.clone() };
+    log.must(ControlCommand::PlaceHold { site: site(1), order });
+    assert!(log.state.hold_certain_from(&site(1), HoldId(log.index)).is_some());
 }
 
 #[test]
