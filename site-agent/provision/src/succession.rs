@@ -49,6 +49,14 @@ impl<'a> RecentCameras<'a> {
                 }
             }
         }
+        if !is_complete {
+            // Any camera may have come in a change that was pushed out.
+            for (camera, settings) in &catalog.cameras {
+                if !found.arrived.iter().any(|came| came.camera == camera) {
+                    found.arrived.push(Device { camera, host: camera_host(settings), revision: 0 });
+                }
+            }
+        }
         found
     }
 
@@ -145,6 +153,16 @@ mod tests {
         let recent = RecentCameras::of(&catalog, NOW);
         assert!(!recent.is_new("door"));
         assert_eq!(recent.with_hours_to_lose(), None);
+    }
+
+    #[test]
+    fn pushing_an_arrival_out_of_the_history_gains_nothing() {
+        let mut steps = vec![("door", Some("10.0.0.1/1?x"))];
+        steps.extend([("other", Some("10.0.0.9/1")), ("other", None)].repeat(15));
+        steps.push(("till", None));
+        let catalog = after(&steps);
+        let found = RecentCameras::of(&catalog, NOW).successions();
+        assert_eq!(found, [Succession { earlier: "till", later: "door" }]);
     }
 
     #[test]
