@@ -7,7 +7,7 @@ use std::time::Duration;
 use access::{Caller, Right, Sight};
 use api::events::{CameraMarks, TypedEvent, kinds};
 use archive::others::{self, FoundPage, OtherArchives};
-use archive::{EventPosition, EventSearch};
+use archive::{ArchiveReader, EventOrder, EventPosition, EventSearch};
 use wire::{SiteId, UnixMicros};
 
 use crate::context::app::ApiState;
@@ -31,9 +31,7 @@ pub(super) fn search(
     if !caller.is_limited() {
         return Ok(others::search_events(archive, sites, asked)?);
     }
-    let mut found = FoundPage { events: Vec::new(), next: None, elsewhere: BTreeMap::new() };
     let present = present(asked, now);
-    let Some(mut search) = narrowed(shared, caller, sites, asked, present) else { return Ok(found) };
     let is_seen = |event: &TypedEvent| {
         let sight = SiteId::new(&event.site)
             .ok()
@@ -42,15 +40,46 @@ pub(super) fn search(
             sight.covers((event.start_us, event.match_us)) || is_current_alarm(event, present)
         })
     };
+    // One search around both would read all cameras' events between an approved period and the present.
+    let recorded =
+        narrowed(shared, caller, sites, asked, |sight| sight.parts_of((asked.from, asked.to)).collect());
+    let current = narrowed(shared, caller, sites, asked, |_| Vec::from_iter(present));
+    let mut found = FoundPage { events: Vec::new(), next: None, elsewhere: BTreeMap::new() };
+    for search in recorded.into_iter().chain(current) {
+        let mut part = first_seen(archive, sites, search, is_seen)?;
+        part.events.retain(|event| !found.events.iter().any(|known| is_same(known, event)));
+        found.events.extend(part.events);
+        found.elsewhere.extend(part.elsewhere);
+    }
+    found.events.sort_by_cached_key(EventPosition::of);
+    if asked.order == EventOrder::Newest {
+        found.events.reverse();
+    }
+    if found.events.len() > asked.limit {
+        found.events.truncate(asked.limit);
+        found.next = found.events.last().map(EventPosition::of);
+    }
+    Ok(found)
+}
+
+fn is_same(one: &TypedEvent, other: &TypedEvent) -> bool {
+    (one.id, &one.site, &one.camera) == (other.id, &other.site, &other.camera)
+}
+
+/// Reads pages until it has as many events in sight as the search's limit, or all of them.
+fn first_seen(
+    archive: &ArchiveReader,
+    sites: &BTreeMap<SiteId, OtherArchives>,
+    mut search: EventSearch,
+    is_seen: impl Fn(&TypedEvent) -> bool,
+) -> Result<FoundPage, ApiError> {
+    let wanted = search.limit;
+    let mut found = FoundPage { events: Vec::new(), next: None, elsewhere: BTreeMap::new() };
     for _ in 0..PAGES_MAX {
         let page = others::search_events(archive, sites, &search)?;
-        found.events.extend(page.events.into_iter().filter(is_seen));
+        found.events.extend(page.events.into_iter().filter(&is_seen));
         found.elsewhere.extend(page.elsewhere);
-        if found.events.len() > asked.limit {
-            found.events.truncate(asked.limit);
-            found.next = found.events.last().map(EventPosition::of);
-        }
-        if found.next.is_some() || page.next.is_none() {
+        if found.events.len() >= wanted || page.next.is_none() {
             return Ok(found);
         }
         (search.after, search.limit) = (page.next, PAGE_EVENTS);
@@ -73,20 +102,20 @@ fn is_current_alarm(event: &TypedEvent, present: Option<Period>) -> bool {
         && present.is_some_and(|(from, to)| from <= event.end_us && event.start_us < to)
 }
 
-/// To the cameras and times of which anything is in sight.
+/// Narrows a search to the cameras in sight, and to the times that `periods` picks for them.
 fn narrowed(
     shared: &ApiState,
     caller: &Caller,
     sites: &BTreeMap<SiteId, OtherArchives>,
     asked: &EventSearch,
-    present: Option<Period>,
+    periods: impl Fn(&Sight) -> Vec<Period>,
 ) -> Option<EventSearch> {
     let (mut cameras, mut from, mut to) = (BTreeSet::new(), asked.to, asked.from);
     for (site, stream) in shared.known().iter().filter(|(site, _)| sites.contains_key(site)) {
         let camera = stream.camera().to_owned();
         let sight = caller.sight(Right::View, site, &camera, wire::clock::wall());
         let sight = sight.filter(|_| asked.cameras.is_empty() || asked.cameras.contains(&camera));
-        for part in sight.iter().flat_map(|sight| sight.parts_of((asked.from, asked.to)).chain(present)) {
+        for part in sight.iter().flat_map(&periods) {
             (from, to) = (from.min(part.0), to.max(part.1));
             cameras.insert(camera.clone());
         }
