@@ -59,6 +59,7 @@ pub(super) fn check(
     });
     for node in &majority.nodes {
         check_readiness(node, 200, findings);
+        check_audit(node, &majority.away, findings);
     }
     for side in &sides {
         for node in &side.nodes {
@@ -147,6 +148,17 @@ fn check_readiness(node: &Daemon, expected: u16, findings: &Findings) {
     findings.check_by(wire::clock::now() + SETTLING, "only a node of the majority is ready", || {
         let reply = ask::open_as("", node, "/readyz")?.read()?;
         ensure!(reply.status == expected, "{reply}");
+        Ok(())
+    });
+}
+
+fn check_audit(node: &Daemon, away: &[&str], findings: &Findings) {
+    findings.check("the audit log names the nodes whose records may be missing, and no others", || {
+        let reply = ask::get(node, "/audit")?.succeeded()?;
+        let page = reply.json()?;
+        let machines = list(&page["missing"]).iter().map(|missing| text(&missing["machine"]));
+        let nodes = Vec::from_iter(machines.filter_map(|machine| machine.strip_prefix("node ")));
+        ensure!(nodes == away, "{reply}");
         Ok(())
     });
 }

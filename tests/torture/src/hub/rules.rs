@@ -108,7 +108,8 @@ const RULES: &[Rule] = &[
     rule("/about", Unchanged).without(&["now_us"]),
     rule("/alerts/channels", Changed),
     rule("/approvals", Unchanged),
-    rule("/audit", Unchanged).with("to={to}"),
+    // The module `outage` checks that `missing` names the node.
+    rule("/audit", Unchanged).with("to={to}").without(&[".missing"]),
     rule("/authority", Unchanged),
     rule("/ca", Unchanged),
     rule("/camera-networks/{site}", Unchanged),
