@@ -27,13 +27,13 @@ run_quick_tests() {
     . ops/env.sh
     local chosen='default()'
     echo "These are the quick tests. They leave out browsers, players, packages, object stores, name and mail servers, torture," \
-        "benchmarks, fuzzing, long searches and all but five end-to-end tests; ops/test.sh runs those too." >&2
+        "benchmarks, fuzzing, the simulator, slow tests and all but five end-to-end tests; ops/test.sh runs those too." >&2
     if ! ops/scripts/own-network.sh true 2>/dev/null; then
         echo "This system gives you no user namespace, so the five end-to-end tests are left out as well." >&2
         chosen='not test(/^e2e::/)'
     fi
     # The excluded crates have no quick test, so they needn't be compiled.
-    exec cargo nextest run --locked --workspace --exclude=holdfast-{torture,bench,wan,line,fuzz,decide-mutants} \
+    exec cargo nextest run --locked --workspace --exclude=holdfast-{torture,bench,wan,line,fuzz,sim,decide-mutants} \
         --profile quick --test-threads $((5 * $(nproc))) --filterset "$chosen"
 }
 
