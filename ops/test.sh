@@ -32,6 +32,7 @@ run_quick_tests() {
         echo "This system gives you no user namespace, so the five end-to-end tests are left out as well." >&2
         chosen='not test(/^e2e::/)'
     fi
+    [ -d target/nextest/quick ] || export RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/ops/scripts/first-rustc.sh}
     # The excluded crates have no quick test, so they needn't be compiled.
     exec cargo nextest run --locked --workspace --exclude=holdfast-{torture,bench,wan,line,fuzz,sim,decide-mutants} \
         --profile quick --test-threads $((5 * $(nproc))) --filterset "$chosen"
