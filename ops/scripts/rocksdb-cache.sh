@@ -27,10 +27,10 @@ busy+='|db/(arena_wrapped_db_iter|db_iter|dbformat|log_writer|memtable|range_[a-
 busy+='|db/compaction/compaction_(iterator|outputs)|table/(format|get_context|iterator|(compaction_)?merging_iterator)'
 busy+='|table/block_based/(block|block_builder|block_based_table_(builder|iterator|reader))'
 busy+='|util/(cleanable|coding|comparator|crc32c|crc32c_arm64|hash|thread_local|xxhash))\.cc'
-# It leaves out what Holdfast never calls. The linker names a symbol that is needed after all.
+# Every level leaves out what Holdfast never calls. The linker names a symbol that is needed after all.
 unused='^(tools/|test_util/transaction|table/sst_file_dumper|utilities/transactions/(lock|optimistic|pessimistic|transaction|write)'
 unused+='|utilities/(backup|blob_db|cache_dump|cassandra|fault_injection|persistent_cache|simulator_cache))'
-[ "$opt_level" != 1 ] || lib+=-$(cksum <<<"$busy$unused" | cut -d ' ' -f 1)
+lib+=-$(cksum <<<"$busy$unused" | cut -d ' ' -f 1)
 
 # A machine that had to compile the library keeps it, so that it doesn't ask the network again at every call.
 if [ -z "${HOLDFAST_ROCKSDB_OPT_LEVEL:-}" ]; then
@@ -72,11 +72,11 @@ print(*(os.path.dirname(p["manifest_path"]) for p in json.load(sys.stdin)["packa
     # Only its headers: cargo builds and links the library.
     zstd=$(folder_of zstd-sys)/zstd/lib
     # build_version.cc comes generated with the crate.
-    sources() { grep -v '^util/build_version.cc$' "$crate/rocksdb_lib_sources.txt"; }
+    sources() { grep -Ev "^util/build_version.cc\$|$unused" "$crate/rocksdb_lib_sources.txt"; }
     units() { sed 's|.*|#include "rocksdb/&"|' | split --lines="$2" --numeric-suffixes --additional-suffix=.cc - "$work/$1"; }
     if [ "$opt_level" = 1 ]; then
         sources | grep -E "$busy" | units unit-busy 42
-        sources | grep -Ev "$busy|$unused" | units unit-plain 75
+        sources | grep -Ev "$busy" | units unit-plain 75
     else
         sources | units unit 58
     fi
