@@ -89,7 +89,8 @@ def scan(version: str) -> Json:
 def component_of(library: Bundled, crate: Crate) -> Json:
     version = crate.version.partition("+")[2].removeprefix("zstd.")
     if not version:
-        sys.exit(f"ops/scripts/sbom.py: the version of {crate.name}, {crate.version}, no longer names that of {library.name}")
+        cause = f"the version of {crate.name}, {crate.version}, no longer names that of {library.name}"
+        sys.exit(f"ops/scripts/sbom.py: {cause}")
     purl = f"pkg:github/{library.repository}@v{version}"
     return {
         "bom-ref": purl,
