@@ -23,7 +23,10 @@ async fn every_frame_is_in_the_export(seed: u64, oddities: Vec<Oddity>) {
     let camera = OddCamera::start("127.0.0.1", script).await;
     let task = with_password(camera.url.clone(), PASSWORD);
     let observer = task.observer.clone();
-    let (video, frames) = tokio::spawn(record(task)).await.unwrap_or_else(|_| panic!("{what}"));
+    let (mut watch, video, frames) = tokio::spawn(record(task)).await.unwrap_or_else(|_| panic!("{what}"));
+    // A keep-alive with an expired nonce takes two exchanges, which on a busy machine can end after the last frame.
+    watch.collect(|more| camera.observed().keep_alives > 0 || more.video.len() >= FRAMES as usize).await;
+    drop(watch);
     let wall_s = frames[frames.len() - 1].arrival.wall.since(frames[0].arrival.wall).as_secs_f64();
     let (file, length) = export(video, frames);
     let samples: Vec<_> = read_export_fragments(&file)
@@ -41,13 +44,16 @@ async fn every_frame_is_in_the_export(seed: u64, oddities: Vec<Oddity>) {
     let expected_s = wall_s.min(nominal_s) - 0.5..wall_s.max(nominal_s) + 0.5;
     assert!(expected_s.contains(&length.as_secs_f64()), "{length:?} in {wall_s} s, {what}");
     let observed = camera.observed();
-    assert!(observed.plays == 1 && observed.keep_alives > 0, "{what}");
+    assert_eq!(observed.plays, 1, "{what}");
+    assert!(observed.keep_alives > 0, "no keep-alive, {what}");
     assert_eq!(observer.findings().frame_loss, None, "{what}");
 }
 
-async fn record(task: CameraSessionOptions) -> (VideoTrack, Vec<VideoFrame>) {
+async fn record(task: CameraSessionOptions) -> (Watch, VideoTrack, Vec<VideoFrame>) {
     let mut watch = Watch::start(task, 16);
-    (watch.connected().await.0, watch.collect(|got| got.video.len() >= FRAMES as usize).await.video)
+    let video = watch.connected().await.0;
+    let frames = watch.collect(|got| got.video.len() >= FRAMES as usize).await.video;
+    (watch, video, frames)
 }
 
 fn export(video: VideoTrack, frames: Vec<VideoFrame>) -> (Bytes, Duration) {
