@@ -19,9 +19,11 @@ create() { # FOLDER PACKAGE...
     /usr/bin/python3 -m pip install --quiet --no-deps --only-binary :all: --root-user-action ignore \
         --target "$client" py-rattler==0.28.0
     PYTHONPATH=$client /usr/bin/python3 - "$@" <<'PYTHON'
-import asyncio, os, sys
+import asyncio, os, re, sys
 from rattler import VirtualPackage, install, solve
-records = asyncio.run(solve(["conda-forge"], sys.argv[2:], virtual_packages=VirtualPackage.detect()))
+# Unlike micromamba, rattler can't read NAME=VERSION=BUILD.
+packages = [re.sub(r"^([^=]+)=([^=]+)=([^=]+)$", r"\1 ==\2 \3", package) for package in sys.argv[2:]]
+records = asyncio.run(solve(["conda-forge"], packages, virtual_packages=VirtualPackage.detect()))
 asyncio.run(install(records, sys.argv[1], show_progress=False))
 # On a busy machine, Python can crash while it shuts down beside rattler's threads.
 os._exit(0)
