@@ -250,13 +250,14 @@ impl Installation {
         Ok(())
     }
 
-    /// An updated node marks exactly the machines that still need the update.
+    /// An updated node marks exactly the machines that run an earlier version. Until the number is raised after a release, none does.
     fn await_outdated(&self, node: &Daemon) -> anyhow::Result<()> {
         // Nodes of 1928378e don't report on themselves or their sites.
         if self.release == Release::Second && !self.rig.hubs.iter().all(|node| node.is_current()) {
             return Ok(());
         }
-        let is_outdated = |machine: &Daemon| !machine.is_current();
+        let is_earlier = version_of(Some(&self.old))? != version_of(None)?;
+        let is_outdated = |machine: &Daemon| is_earlier && !machine.is_current();
         let mut status = Value::Null;
         let is_right = || {
             status = node.get("/status")?;
@@ -323,6 +324,13 @@ impl Installation {
         );
         Ok(())
     }
+}
+
+/// Returns the version that the hub in this folder, or today's, calls itself, without its commit.
+fn version_of(release: Option<&Path>) -> anyhow::Result<String> {
+    let printed = Command::new(programs::of_release("dc-hub", release)?).arg("--version").output()?.stdout;
+    let printed = String::from_utf8(printed)?;
+    Ok(printed.split_whitespace().nth(1).context("`dc-hub --version` names no version")?.to_owned())
 }
 
 /// On nodes and sites, with the certificates that it makes. Returns the folder of its programs.
