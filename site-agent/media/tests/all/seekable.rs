@@ -41,7 +41,7 @@ fn made_up_export() -> Bytes {
 
 /// The hashes of the decoded pictures.
 fn pictures(file: &Path, before: &[&str], after: &[&str]) -> Vec<String> {
-    let input = ["-xerror", "-i", path(file), "-an", "-fps_mode", "passthrough", "-autoscale", "0"];
+    let input = ["-xerror", "-i", path(file), "-an", "-fps_mode", "passthrough", "-noautoscale"];
     let printed = run("ffmpeg", &[before, &input, after, &["-f", "framemd5", "-"]].concat());
     let frames = printed.lines().filter(|line| !line.starts_with('#'));
     frames.map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
