@@ -6,7 +6,6 @@ use archive::decrypt::{DecryptReport, Names, Selection, decrypt};
 use arguments::site::DecryptArgs;
 use enroll::recovery_key::RecoveryKey;
 use input::time::{Moment, Role};
-use jiff::tz::TimeZone;
 use wire::UnixMicros;
 
 pub(crate) fn run(arguments: &DecryptArgs) -> anyhow::Result<bool> {
@@ -25,7 +24,7 @@ pub(crate) fn run(arguments: &DecryptArgs) -> anyhow::Result<bool> {
 }
 
 fn selection(arguments: &DecryptArgs) -> anyhow::Result<Selection> {
-    let now = jiff::Timestamp::from_microsecond(wire::clock::wall().0)?.to_zoned(TimeZone::system());
+    let now = jiff::Timestamp::from_microsecond(wire::clock::wall().0)?.to_zoned(input::zone::of_machine());
     let read = |option: &'static str, text: &Option<String>, role: Role<'_>| {
         let moment =
             text.as_ref().map(|text| input::time::read(text, role, &now)).transpose().context(option)?;

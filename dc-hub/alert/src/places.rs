@@ -84,7 +84,7 @@ pub(crate) fn time_at(at: UnixMicros, place: &AlertPlace) -> String {
 }
 
 fn local(at: UnixMicros, place: &AlertPlace) -> Zoned {
-    let zone = place.time_zone.as_deref().and_then(|name| TimeZone::get(name).ok());
+    let zone = place.time_zone.as_deref().and_then(input::zone::named);
     Timestamp::from_microsecond(at.0).unwrap_or_default().to_zoned(zone.unwrap_or(TimeZone::UTC))
 }
 

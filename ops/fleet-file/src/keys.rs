@@ -11,7 +11,6 @@ use catalog::settings_check::{
 };
 use input::hours::WrittenHours;
 use input::url::{self, UrlError};
-use jiff::tz::TimeZone;
 use wire::ReplicationMode;
 
 use crate::model::PasswordSource;
@@ -228,13 +227,10 @@ fn check_url(text: &str, scheme: &str) -> Result<Vec<String>, String> {
     Ok(read.notes)
 }
 
-/// In its usual spelling. On a machine without time zones it is left to the site.
+/// Returns the name of a time zone in its usual spelling.
 fn time_zone(name: &str) -> Result<String, String> {
-    match TimeZone::get(name) {
-        Ok(zone) => Ok(zone.iana_name().unwrap_or(name).to_owned()),
-        Err(_) if jiff::tz::db().is_definitively_empty() => Ok(name.to_owned()),
-        Err(_) => Err("is not a time zone such as \"Europe/Berlin\"".into()),
-    }
+    let zone = input::zone::named(name).ok_or("is not a time zone such as \"Europe/Berlin\"")?;
+    Ok(zone.iana_name().unwrap_or(name).to_owned())
 }
 
 pub(crate) fn check_label_name(name: &str) -> Result<(), String> {

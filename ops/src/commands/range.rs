@@ -6,7 +6,6 @@ use anyhow::ensure;
 use api::footage::SiteList;
 use api::status::SiteOutlook;
 use input::time::{Moment, Role};
-use jiff::tz::TimeZone;
 use wire::UnixMicros;
 
 use super::time::{Clock, micros};
@@ -121,7 +120,8 @@ impl Range {
     }
 
     fn zone_note(&self, site: &str, name: &str, clock: &Clock) -> Option<String> {
-        let (zone, own) = (TimeZone::get(name).ok()?, clock.zone());
+        let zone = input::zone::named(name)?;
+        let own = clock.zone();
         let mut both =
             self.typed.iter().filter_map(|moment| Some((moment.local?, zone.to_datetime(moment.at))));
         let (typed, there) = both.find(|(typed, there)| own != name && typed != there)?;

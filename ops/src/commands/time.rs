@@ -23,7 +23,7 @@ pub(super) struct Clock {
 
 impl Clock {
     pub(super) fn system() -> Self {
-        Self { now: wire::clock::wall(), zone: TimeZone::system() }
+        Self { now: wire::clock::wall(), zone: input::zone::of_machine() }
     }
 
     /// With another current time, such as the daemon's.
@@ -116,7 +116,7 @@ mod tests {
     /// 14:30 in Berlin on a Sunday after summer time has ended.
     fn clock() -> Clock {
         let now: Timestamp = "2026-10-25T13:30:00Z".parse().unwrap();
-        Clock { now: UnixMicros(now.as_microsecond()), zone: TimeZone::get("Europe/Berlin").unwrap() }
+        Clock { now: UnixMicros(now.as_microsecond()), zone: input::zone::named("Europe/Berlin").unwrap() }
     }
 
     #[test]

@@ -467,7 +467,7 @@ mod tests {
         let open = [(21, 59), (22, 0), (0, 0), (5, 59), (6, 0), (12, 30), (13, 0)];
         let open = open.map(|(hour, minute)| rules.is_window_open(at(hour, minute)));
         assert_eq!(open, [false, true, true, true, false, true, false]);
-        rules.zone = TimeZone::get("Asia/Tokyo").unwrap();
+        rules.zone = input::zone::named("Asia/Tokyo").unwrap();
         // 2026-01-01T00:30Z
         assert_eq!(rules.local(UnixMicros(1_767_227_400_000_000)), at(9, 30));
     }

@@ -120,13 +120,13 @@ fn site(section: SiteSection, check: &mut Validator) -> Option<SiteDetails> {
     let name = section.name.map_or_else(|| id.to_string(), |name| name.0);
     let time_zone = match section.time_zone {
         Some(zone) => check.parsed("site.time_zone", &zone.0, time_zone)?,
-        None => TimeZone::system(),
+        None => input::zone::of_machine(),
     };
     Some(SiteDetails { id, name, time_zone })
 }
 
 fn time_zone(name: &str) -> Result<TimeZone, String> {
-    TimeZone::get(name).map_err(|_| {
+    input::zone::named(name).ok_or_else(|| {
         format!("isn't a time zone known to this machine (package tzdata); write one such as \"Europe/Berlin\", not `{name}`")
     })
 }

@@ -1,7 +1,6 @@
 //! Gives the cameras of the catalog the hub's hours of recording. Pure, but for looking up the time zone.
 
 use catalog::settings::ExceptionReason::{InFile, Invalid};
-use jiff::tz::TimeZone;
 use recorder::settings::Schedule;
 
 use super::exceptions::Exceptions;
@@ -40,7 +39,7 @@ pub(super) fn layer(guard: &Guard, config: &mut SiteConfig, time: RunningTime, f
             .as_deref()
             .filter(|_| !config.fleet.stated.time_zone)
             .or(config.site.time_zone.iana_name());
-        match name.and_then(|name| TimeZone::get(name).ok()) {
+        match name.and_then(input::zone::named) {
             Some(zone) => camera.schedule = Schedule::read(hours.of_camera(id), zone).ok().flatten(),
             None if hours.of_camera(id) == "always" => {}
             None => found.add(

@@ -6,7 +6,6 @@ use catalog::settings::ExceptionReason::{Invalid, Locked};
 use catalog::settings::{SettingException, SiteSettings, SiteTier, UploadClass, UploadLimit, UploadWindow};
 use catalog::settings_check::minute_of_day;
 use jiff::civil::Time;
-use jiff::tz::TimeZone;
 use recorder::settings::Tier;
 use service::config::check::EnumSetting;
 use wire::transport::{CongestionAlgorithm, TransportSettings};
@@ -63,9 +62,9 @@ fn time_zone(settings: &SiteSettings, config: &mut SiteConfig, found: &mut Excep
         let own = config.site.time_zone.iana_name().unwrap_or_default();
         return found.in_file("time_zone", &format!("site.time_zone = \"{own}\""));
     }
-    match TimeZone::get(name) {
-        Ok(zone) => config.site.time_zone = zone,
-        Err(_) => {
+    match input::zone::named(name) {
+        Some(zone) => config.site.time_zone = zone,
+        None => {
             let message =
                 format!("the machine doesn't know the time zone {name} (package tzdata), and uses its own");
             found.add("time_zone", Invalid, message);

@@ -16,6 +16,7 @@ pub mod proxy;
 pub mod secret;
 pub mod time;
 pub mod url;
+pub mod zone;
 
 /// A value, and what to tell the person who may have meant another.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -70,7 +70,7 @@ pub(super) fn filter<T: Ord>(
 }
 
 pub(super) fn time_zone(name: &str) -> Result<TimeZone, &'static str> {
-    TimeZone::get(name.trim()).map_err(
-        |_| "isn't a time zone known to this machine (package tzdata); write one such as \"Europe/Berlin\"",
+    input::zone::named(name.trim()).ok_or(
+        "isn't a time zone known to this machine (package tzdata); write one such as \"Europe/Berlin\"",
     )
 }

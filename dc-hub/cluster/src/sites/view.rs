@@ -16,7 +16,7 @@ const CENTURY_S: u64 = 36_500 * 86_400;
 
 /// Drops values that no honest site sends: a browser fails on an unknown time zone.
 pub(super) fn outlook(reported: &proto::Outlook) -> SiteOutlook {
-    let is_zone = |name: &&String| name.len() <= TIME_ZONE_BYTES_MAX && jiff::tz::TimeZone::get(name).is_ok();
+    let is_zone = |name: &&String| name.len() <= TIME_ZONE_BYTES_MAX && input::zone::named(name).is_some();
     SiteOutlook {
         storage_days: reported.storage_left_s.map(|seconds| seconds as f64 / DAY_S),
         first_loss_us: reported.first_loss_us.map(UnixMicros).filter(|at| at.is_plausible()),

@@ -10,7 +10,6 @@ use api::events::TypedEvent;
 use api::footage::rfc3339;
 use archive::{ArchiveReader, EventSearch, NewRecord};
 use decide::control::alerts::{AlertCommand, Announcement, Outgoing};
-use jiff::tz::TimeZone;
 use service::workers::Workers;
 use tokio::sync::broadcast::error::RecvError;
 use wire::SiteId;
@@ -108,7 +107,7 @@ impl EventWatch {
             let state = self.alerts.log.state();
             let is_silent = |stored: &StoredSilence| stored.covers_events(&event.site, &event.camera, now);
             let zone =
-                self.alerts.hub.link(site).and_then(|link| TimeZone::get(&link.outlook.time_zone?).ok());
+                self.alerts.hub.link(site).and_then(|link| input::zone::named(&link.outlook.time_zone?));
             if rule.chooses_site(site, &SiteFacts::of(&state, &event.site).labels)
                 && filter.is_in_hours(event, zone.as_ref())
                 && !StoredSilence::all(state.alerts()).iter().any(is_silent)

@@ -9,7 +9,6 @@ use decide::epoch::Generation;
 use futures::{StreamExt, stream};
 use input::time::Role;
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 use serde::Serialize;
 use store::{Bucket, History, INDEX, IndexObject, Keyring, LockSettings, StoreError, Undone};
 use wire::{SiteId, UnixMicros};
@@ -57,8 +56,8 @@ fn shown(time: UnixMicros) -> String {
 impl Past {
     pub(super) async fn open(bucket: &Bucket, typed: &str, lock: Option<LockSettings>) -> Result<Self> {
         let now = Timestamp::from_microsecond(wire::clock::wall().0)?;
-        let moment =
-            input::time::read(typed, Role::Past, &now.to_zoned(TimeZone::system())).context("--as-of")?;
+        let moment = input::time::read(typed, Role::Past, &now.to_zoned(input::zone::of_machine()))
+            .context("--as-of")?;
         ensure!(moment.at <= now, "--as-of {} is in the future", moment.at);
         let time = UnixMicros(moment.at.as_microsecond());
         let mut notes = moment.notes;

@@ -32,7 +32,7 @@ impl Schedule {
 
     /// Like [`Self::read`], with the zone's IANA name. `None` also if either can't be read.
     pub fn in_zone(text: &str, zone: &str) -> Option<Self> {
-        Self::read(text, TimeZone::get(zone).ok()?).ok()?
+        Self::read(text, input::zone::named(zone)?).ok()?
     }
 
     pub fn fraction_of_week(&self) -> f64 {

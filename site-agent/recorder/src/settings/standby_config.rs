@@ -273,8 +273,8 @@ fn camera(config: &proto::CameraConfiguration) -> Result<Camera, String> {
 /// A machine that can't follow the hours records always.
 fn schedule(config: &proto::CameraConfiguration) -> Option<Schedule> {
     let hours = Some(&config.hours).filter(|hours| !hours.is_empty())?;
-    let zone = jiff::tz::TimeZone::get(&config.time_zone)
-        .map_err(|_| "has a time zone that this machine doesn't know (package tzdata)".to_owned());
+    let zone = input::zone::named(&config.time_zone)
+        .ok_or_else(|| "has a time zone that this machine doesn't know (package tzdata)".to_owned());
     let read = zone.and_then(|zone| Schedule::read(hours, zone));
     read.inspect_err(|why| {
         tracing::warn!(camera = config.id, why, "can't follow the camera's hours of recording")

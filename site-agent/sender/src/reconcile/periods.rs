@@ -50,7 +50,6 @@ fn boundaries(rules: &ReplicationRules, now: UnixMicros) -> BTreeSet<UnixMicros>
 
 #[cfg(test)]
 mod tests {
-    use jiff::tz::TimeZone;
     use wire::StreamPolicies;
 
     use super::*;
@@ -71,7 +70,7 @@ mod tests {
                 })
                 .collect(),
             windows: windows.iter().map(|&(from, to)| DailyWindow { from: at(from), to: at(to) }).collect(),
-            zone: TimeZone::get("Europe/Berlin").unwrap(),
+            zone: input::zone::named("Europe/Berlin").unwrap(),
         }
     }
 

@@ -8,7 +8,6 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::{Extension, Json};
 use bytes::Bytes;
-use jiff::tz::TimeZone;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::request::{Arrival, Posting, id_of_key};
@@ -61,7 +60,7 @@ pub(crate) async fn post_event(
 
 /// Returns when a request has arrived, with the site's time zone if that is known here.
 pub(super) fn arrival(shared: &ApiState, intake: &EventIntake, site: &SiteId, at: UnixMicros) -> Arrival {
-    let heard = || TimeZone::get(&shared.served.cameras.figures(site).outlook.time_zone?).ok();
+    let heard = || input::zone::named(&shared.served.cameras.figures(site).outlook.time_zone?);
     Arrival { at, zone: intake.own_zone().or_else(heard) }
 }
 

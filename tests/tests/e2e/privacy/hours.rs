@@ -58,7 +58,7 @@ fn pause_for_a_minute(dies_before: bool) {
         &plan.sites().expect("two sites"),
         &Settings { tier: if dies_before { "hot" } else { "warm" }, ..STANDBY },
         |scene| {
-            let (zone, rig) = (TimeZone::get("Europe/Berlin")?, &scene.rig);
+            let (zone, rig) = (jiff::tz::db().get("Europe/Berlin")?, &scene.rig);
             let change = zone
                 .following(Timestamp::from_microsecond((wall() + LEAD * 2).0)?)
                 .next()

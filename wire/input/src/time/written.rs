@@ -2,7 +2,7 @@
 
 use jiff::civil::{Date, Time, Weekday};
 use jiff::fmt::strtime;
-use jiff::fmt::temporal::{DateTimeParser, Pieces};
+use jiff::fmt::temporal::{DateTimeParser, Pieces, TimeZoneAnnotationKind};
 use jiff::tz::{Offset, TimeZone};
 
 pub(super) const FORMS: &str =
@@ -44,11 +44,18 @@ impl Written {
 
     fn from_iso(pieces: &Pieces<'_>) -> Result<Self, Advice> {
         let offset = pieces.to_numeric_offset();
+        let zone = match pieces.time_zone_annotation().map(|annotation| annotation.kind()) {
+            _ if offset.is_some() => None,
+            Some(TimeZoneAnnotationKind::Named(name)) => {
+                Some(crate::zone::named(name.as_str()).ok_or_else(zone_advice)?)
+            }
+            _ => pieces.to_time_zone().map_err(|_| zone_advice())?,
+        };
         Ok(Self {
             day: Some(Day::Date(pieces.date())),
             clock: pieces.time().map(|time| Clock { time, is_next_day: false }),
             offset,
-            zone: if offset.is_some() { None } else { pieces.to_time_zone().map_err(|_| zone_advice())? },
+            zone,
             abbreviation: None,
         })
     }
@@ -67,7 +74,7 @@ impl Written {
             } else if month(&word).is_some() || word.trim_end_matches('.').parse::<u16>().is_ok() {
                 spelt.push(word);
             } else if word.contains('/') && word.starts_with(char::is_alphabetic) {
-                set(&mut written.zone, TimeZone::get(&word).map_err(|_| zone_advice())?)?;
+                set(&mut written.zone, crate::zone::named(&word).ok_or_else(zone_advice)?)?;
             } else if (3..=5).contains(&word.len()) && word.bytes().all(|byte| byte.is_ascii_alphabetic()) {
                 set(&mut written.abbreviation, word.to_ascii_uppercase())?;
             } else if word != "at" {

@@ -31,7 +31,7 @@ pub(super) fn serve() -> anyhow::Result<SocketAddr> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("can't listen on 127.0.0.1")?;
     let address = listener.local_addr()?;
     // Each connection holds a reference.
-    let zone = Arc::new(TimeZone::system());
+    let zone = Arc::new(input::zone::of_machine());
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten().filter(|_| Arc::strong_count(&zone) <= CONNECTIONS_MAX) {
             let connection = Connection { stream, zone: zone.clone(), next_frame: None, sequence: 0 };

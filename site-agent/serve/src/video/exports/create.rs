@@ -13,7 +13,6 @@ use api::holds::{NewHold, PlacedHold};
 use audit::Record;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
-use jiff::tz::TimeZone;
 use media::proof::{DeclaredRecorder, RecorderKind};
 use playback::StreamFootage;
 use playback::export::{ExportError, RecorderChoice, Selection};
@@ -282,7 +281,7 @@ fn case(typed: &Case) -> Result<Case, ApiError> {
 /// A browser may know zones that this machine doesn't. That is no reason to refuse: the report names its zone.
 fn time_zone(shared: &ApiState, site: &SiteId, of_client: Option<&str>) -> String {
     let of_site = shared.served.cameras.figures(site).outlook.time_zone;
-    let known = |name: &str| Some(TimeZone::get(name).ok()?.iana_name()?.to_owned());
+    let known = |name: &str| Some(input::zone::named(name)?.iana_name()?.to_owned());
     of_site.as_deref().into_iter().chain(of_client).find_map(known).unwrap_or_else(|| "UTC".to_owned())
 }
 

@@ -10,7 +10,7 @@ pub(super) struct LocalTimes(TimeZone);
 
 impl LocalTimes {
     pub(super) fn of(job: &Job) -> Self {
-        Self(job.time_zone.as_deref().and_then(|name| TimeZone::get(name).ok()).unwrap_or(TimeZone::UTC))
+        Self(job.time_zone.as_deref().and_then(input::zone::named).unwrap_or(TimeZone::UTC))
     }
 
     pub(super) fn zone_name(&self) -> &str {
@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn the_hour_that_occurs_twice_is_told_apart() {
         let at = |text: &str| UnixMicros(text.parse::<Timestamp>().unwrap().as_microsecond());
-        let times = |zone| LocalTimes(TimeZone::get(zone).unwrap());
+        let times = |zone| LocalTimes(input::zone::named(zone).unwrap());
         let (first, second) = (at("2026-10-25T00:30:00Z"), at("2026-10-25T01:30:00Z"));
         assert_eq!(
             times("Europe/Berlin").range(first, second),
