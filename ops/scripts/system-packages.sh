@@ -58,6 +58,8 @@ services_of() {
     case $1 in
         openssh-server) echo ssh.service ssh.socket ;;
         haproxy | prometheus) echo "$1.service" ;;
+        squid-openssl) echo squid.service ;;
+        nginx-light) echo nginx.service ;;
         docker.io) echo docker.service docker.socket containerd.service ;;
     esac
 }
