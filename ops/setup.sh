@@ -43,6 +43,7 @@ if [ "${1:-}" = --long ]; then
     packages+=(firefox-esr webkit2gtk-driver xvfb xauth buildah mmdebstrap)
     command -v dockerd >/dev/null || packages+=(docker.io)
     packages+=(tini)
+    packages+=(mergerfs) # a pool of disks that refuses files while it reports free space
     packages+=(squid-openssl nginx-light) # proxies in front of a site and of a hub
     set -- --tests
 fi
