@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use archive::disk_recovery::RestartAfterDiskRecovery;
+use archive::disk_recovery::{self, WatchedComponent};
 use archive::disks::{self, ArchiveOwner};
 use archive::holds::SiteHolds;
 use archive::live::LiveSegments;
@@ -22,7 +22,7 @@ use service::certificates;
 use service::cli::StopSignals;
 use service::clock::HubClock;
 use service::signals::Signals;
-use service::workers::{Task, Thread, Workers, stop_threads};
+use service::workers::{Task, Thread, Worker, Workers, stop_threads};
 use wire::OriginId;
 use wire::proto::ByeReason;
 use wire::transport::{Identity, QuicThreads};
@@ -49,6 +49,8 @@ use crate::{signing, startup, storage, trial};
 const QUIC_THREADS: usize = 1;
 /// How long the hub waits for a restarted agent. Recovery on a slow disk and reconnecting have to fit in.
 const RESTART_MAX: Duration = Duration::from_secs(30);
+/// The agent runs for this long before it restarts for a dead worker, since each restart costs seconds of every camera's footage.
+const UPTIME_MIN: Duration = Duration::from_secs(15 * 60);
 
 /// Runs the agent until `stop`.
 ///
@@ -70,6 +72,7 @@ async fn run_until(
     let installer = update::Places::of(&reloads.1);
     trial::begin_if_due(&installer);
     let workers = Workers::new(stop.token.clone());
+    workers.restart_for_dead_workers(UPTIME_MIN);
     let login_history = LoginHistory::open(&config.archive.dir);
     config.use_login_history(&login_history);
     let hub = HubAccess::load(&config, &workers)?;
@@ -77,7 +80,7 @@ async fn run_until(
     let agent = Agent::open(config, &login_history, hub, workers).await?;
     agent.config.now().release.remember(agent.archive.dir());
     let disks = agent.watch_disks()?;
-    let restart = agent.restart_after_disk_recovery();
+    agent.restart_after_disk_recovery();
     let updates = Updates::start(update::Places::of(&reloads.1), agent.config.clone(), &agent.workers);
     agent.start_reloader(reloads, login_history);
     let started = wire::clock::wall();
@@ -99,8 +102,14 @@ async fn run_until(
     let (heartbeats, _heartbeat_tasks) = heartbeats.unzip();
     let failures = heartbeats.as_ref().map(|heartbeats| heartbeats.simulated_failures());
     let is_paused = move || failures.as_ref().is_some_and(|failures| failures.borrow().recording);
-    let following = handover.clone().follow(server.statuses(), is_paused);
-    let following = agent.workers.spawn("modules at standbys", |_| async move { match following.await {} });
+    let followed = (handover.clone(), server.statuses(), is_paused);
+    let following = agent.workers.keep_running_as_task(
+        "modules at standbys",
+        followed,
+        |(handover, statuses, is_paused), _| {
+            Box::pin(async move { match handover.clone().follow(statuses.clone(), &*is_paused).await {} })
+        },
+    );
     let colocated = heartbeats.clone().map(|heartbeats| agent.start_colocated(heartbeats));
     let cards = agent.start_cards(&server);
     let mut http = agent.surface(&server, heartbeats.clone()).start();
@@ -109,13 +118,13 @@ async fn run_until(
     agent.start_health_reports(&server, installer.clone());
 
     service::systemd::notify_ready();
-    daemon::record_until_stopped(&stop.token, &mut server, &agent.config, heartbeats.as_deref()).await;
+    daemon::record_until_stopped(&agent.workers, &mut server, &agent.config, heartbeats.as_deref()).await;
 
     // While this agent still records, so that a standby can take over without a gap.
     if let Some(heartbeats) = &heartbeats {
         let reason = if trial::is_installation_under_way(&installer) {
             ByeReason::Update
-        } else if stop.is_restart() || restart.is_due() {
+        } else if stop.is_restart() || agent.workers.is_restart_due() {
             ByeReason::Restart
         } else {
             ByeReason::Shutdown
@@ -139,7 +148,7 @@ async fn run_until(
     }
     around_events.stop().await;
     http.ended().await;
-    restart.end()
+    agent.workers.outcome()
 }
 
 async fn say_goodbye(heartbeats: &HeartbeatSender, reason: ByeReason) {
@@ -219,7 +228,9 @@ impl Agent {
         let (running, identity) = (RunningConfig::new(config.clone()), hub.as_ref().map(|hub| &hub.identity));
         let camera_store =
             Arc::new(CameraStore::open(running.clone(), replication.clone(), settings, logins, identity));
-        workers.spawn_until_shutdown("settings from the hub", |_| cameras::count_time(camera_store.clone()));
+        workers.keep_running("settings from the hub", camera_store.clone(), |store, _| {
+            Box::pin(cameras::count_time(store.clone()))
+        });
         let cameras =
             CameraService::new(camera_store.clone(), Encryption::open(archive.clone(), running.clone()));
         if hub.is_some() {
@@ -264,10 +275,10 @@ impl Agent {
         Ok(disks::watch(&self.archive, owner, &self.workers)?)
     }
 
-    fn restart_after_disk_recovery(&self) -> RestartAfterDiskRecovery {
+    fn restart_after_disk_recovery(&self) {
         let archive = self.archive.clone();
         let failed = move || archive.poisoned().is_some();
-        RestartAfterDiskRecovery::watch(self.archive.clone(), failed, &self.workers)
+        disk_recovery::watch(vec![WatchedComponent::archive(self.archive.clone(), failed)], &self.workers);
     }
 
     fn start_reloader(&self, (signal, file): (Signals, PathBuf), login_history: LoginHistory) {
@@ -307,7 +318,8 @@ impl Agent {
                 None => Box::new(|_| None),
             },
         };
-        self.workers.spawn("footage around events", |worker| watch.run(worker))
+        self.workers
+            .keep_running_as_task("footage around events", watch, |watch, worker| Box::pin(watch.run(worker)))
     }
 
     fn start_retention(&self, origin: OriginId) -> anyhow::Result<Thread> {
@@ -379,7 +391,7 @@ impl Agent {
             self.archive.signer(),
             self.workers.clone(),
         );
-        self.workers.spawn_until_shutdown("gateways", |worker| gateways.run(worker));
+        self.workers.keep_running("gateways", gateways, |gateways, worker| Box::pin(gateways.run(worker)));
         Some((heartbeats, tasks))
     }
 
@@ -394,7 +406,9 @@ impl Agent {
     fn start_health_reports(&self, server: &VirtualServer, places: update::Places) {
         let (config, statuses, uplink) = (self.config.clone(), server.statuses(), self.uplink.clone());
         let reports = trial::HealthReports { places, config, statuses, uplink };
-        self.workers.spawn_until_shutdown("reports to the installer", |_| reports.run());
+        self.workers.keep_running("reports to the installer", Arc::new(reports), |reports, _| {
+            Box::pin(reports.clone().run())
+        });
     }
 
     fn start_cards(&self, server: &VirtualServer) -> Task {
@@ -415,9 +429,9 @@ impl Agent {
         updates: Updates,
     ) -> Option<Task> {
         let hub = self.hub.as_ref()?;
-        let start = |worker| Uplink {
+        let uplink = Uplink {
             config: self.config.clone(),
-            worker,
+            worker: Worker::default(),
             replication: self.replication.clone(),
             identity: hub.identity.clone(),
             quic: hub.threads.handle(),
@@ -432,9 +446,11 @@ impl Agent {
             memory: self.camera_store.memory.clone(),
             updates: Some(updates),
         };
-        Some(self.workers.spawn_graceful("hub connection", |worker| {
-            let stop = worker.stop_token();
-            start(worker).run(stop)
+        Some(self.workers.keep_running_graceful("hub connection", uplink, |uplink, worker| {
+            if uplink.status.snapshot().connected {
+                uplink.status.set_down("the connection's worker has failed, and is started again");
+            }
+            Box::pin(Uplink { worker: worker.clone(), ..uplink.clone() }.run(worker.stop_token()))
         }))
     }
 
@@ -477,13 +493,15 @@ impl Agent {
 
 /// The host follows the configuration from now on.
 fn start_modules(config: &RunningConfig, workers: &Workers) -> ModuleHost {
-    let (host, mut changes) = (ModuleHost::start(&config.now().archive.dir, workers), config.changes());
+    let host = ModuleHost::start(&config.now().archive.dir, workers);
+    let changes = config.changes();
     host.set_modules(config.now().modules.clone());
-    let follower = host.clone();
-    workers.spawn_until_shutdown("module settings", |_| async move {
-        while changes.changed().await.is_ok() {
-            follower.set_modules(changes.borrow_and_update().modules.clone());
-        }
+    workers.keep_running("module settings", (host.clone(), changes), |(host, changes), _| {
+        Box::pin(async move {
+            while changes.changed().await.is_ok() {
+                host.set_modules(changes.borrow_and_update().modules.clone());
+            }
+        })
     });
     host
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use archive::{Archive, ArchiveChange};
 use recorder::recording::virtual_server::StreamStatuses;
 use service::clock::{HubClock, LOOK_EVERY};
-use service::workers::Workers;
+use service::workers::{Worker, Workers};
 use wire::proto::ClockSetting;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SiteId};
@@ -27,25 +27,27 @@ pub(crate) struct Confirmer {
 
 impl Confirmer {
     pub(crate) fn start(self, workers: &Workers) {
-        workers.spawn_until_shutdown("clock confirmation", |_| async move {
-            let mut looks = 0;
-            while looks < LOOKS_MAX {
-                let Some(setting) = self.confirmed() else {
-                    tokio::time::sleep(WAIT).await;
-                    continue;
-                };
-                let confirmer = self.clone();
-                match tokio::task::spawn_blocking(move || confirmer.write_if_due(setting)).await {
-                    Ok(Outcome::NotDue) => looks += 1,
-                    Ok(Outcome::Written) => break,
-                    Ok(Outcome::Failed) => {}
-                    Err(_) => return,
-                }
-                tokio::time::sleep(LOOK_EVERY).await;
+        workers.keep_running("clock confirmation", self, |confirmer, worker| Box::pin(confirmer.run(worker)));
+    }
+
+    async fn run(&self, worker: &Worker) {
+        let mut looks = 0;
+        while looks < LOOKS_MAX {
+            let Some(setting) = self.confirmed() else {
+                tokio::time::sleep(WAIT).await;
+                continue;
+            };
+            let confirmer = self.clone();
+            match tokio::task::spawn_blocking(move || confirmer.write_if_due(setting)).await {
+                Ok(Outcome::NotDue) => looks += 1,
+                Ok(Outcome::Written) => break,
+                Ok(Outcome::Failed) => {}
+                Err(error) => return worker.fail(error),
             }
-            // A worker that ends counts as failed.
-            std::future::pending::<()>().await;
-        });
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        // A worker that ends counts as failed.
+        std::future::pending::<()>().await;
     }
 
     fn confirmed(&self) -> Option<ClockSetting> {

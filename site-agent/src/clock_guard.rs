@@ -4,23 +4,32 @@ use std::path::Path;
 use std::sync::Arc;
 
 use service::clock::{ClockWatch, HubClock, LOOK_EVERY};
-use service::workers::Workers;
+use service::workers::{Worker, Workers};
 use wire::clock::guard::ClockReading;
 use wire::clock::witnesses::{HubOpinion, Witnesses};
 
 /// Returns after the first look, so that retention has a time from its first step on.
 pub(crate) fn start(archive: &Path, hub: Option<Arc<HubClock>>, workers: &Workers) {
-    let mut watch = look(ClockWatch::open(archive, None, &ClockReading::corrected()), None);
-    workers.spawn_until_shutdown("clock guard", |_| async move {
-        loop {
-            tokio::time::sleep(LOOK_EVERY).await;
-            let hub = hub.clone();
-            let Ok(next) = tokio::task::spawn_blocking(move || look(watch, hub.as_deref())).await else {
-                return;
-            };
-            watch = next;
-        }
+    let first = Some(look(open(archive), None));
+    workers.keep_running("clock guard", (first, archive.to_owned(), hub), |(first, archive, hub), worker| {
+        let watch = first.take().unwrap_or_else(|| open(archive));
+        Box::pin(keep_looking(watch, hub.clone(), worker))
     });
+}
+
+fn open(archive: &Path) -> ClockWatch {
+    ClockWatch::open(archive, None, &ClockReading::corrected())
+}
+
+async fn keep_looking(mut watch: ClockWatch, hub: Option<Arc<HubClock>>, worker: &Worker) {
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let hub = hub.clone();
+        match tokio::task::spawn_blocking(move || look(watch, hub.as_deref())).await {
+            Ok(next) => watch = next,
+            Err(error) => return worker.fail(error),
+        }
+    }
 }
 
 fn look(mut watch: ClockWatch, hub: Option<&HubClock>) -> ClockWatch {

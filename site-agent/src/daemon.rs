@@ -113,16 +113,23 @@ impl AgentApiSources {
             origin: self.origin,
             uplink: self.uplink.clone(),
         };
-        workers.spawn_until_shutdown("forecast", |worker| forecast.run(foreseen.clone(), worker));
+        workers.keep_running("forecast", (forecast, foreseen.clone()), |(forecast, foreseen), worker| {
+            Box::pin(forecast.run(foreseen, worker))
+        });
         if let Some(heartbeats) = self.heartbeats.clone() {
             let (sources, foreseen) = (self.clone(), foreseen.clone());
             let look = move || {
                 serve::diagnosed(Status::Site(Box::new(sources.status(&foreseen)))).problems().to_vec()
             };
-            workers.spawn_until_shutdown("problems for the hub", |worker| async move {
-                let error = heartbeats.keep_reporting_problems(Arc::new(look)).await;
-                worker.fail(error);
-            });
+            workers.keep_running(
+                "problems for the hub",
+                (heartbeats, Arc::new(look)),
+                |(heartbeats, look), worker| {
+                    Box::pin(
+                        async move { worker.fail(heartbeats.keep_reporting_problems(look.clone()).await) },
+                    )
+                },
+            );
         }
         workers.spawn_graceful("HTTP API", |worker| async move {
             while !stop.is_cancelled() {
@@ -159,7 +166,10 @@ impl AgentApiSources {
             AUDIT_KEEP,
         )?;
         let _ = self.cameras.audit.set(audit::Outbox::of(audit.clone())); // the API starts once
-        let _pruning = self.workers.spawn("pruning of the audit log", |_| audit.clone().keep_pruned());
+        let _pruning =
+            self.workers.keep_running_as_task("pruning of the audit log", audit.clone(), |audit, _| {
+                Box::pin(audit.clone().keep_pruned())
+            });
         let linked = http.clone();
         let tls = http
             .tls
@@ -485,14 +495,16 @@ impl UnfinishedSegments for AgentApiSources {
     }
 }
 
-/// Records the configured cameras until `stop`. Pauses while a drill simulates a failure of the recorder, but never longer than
+/// Records the configured cameras until the agent shuts down. Pauses while a drill simulates a failure of the recorder, but never longer than
 /// [`DRILL_MAX`]. When the site's standby stops recording cameras, reconnects to them immediately.
 pub async fn record_until_stopped(
-    stop: &CancellationToken,
+    workers: &Workers,
     server: &mut VirtualServer,
     config: &RunningConfig,
     heartbeats: Option<&HeartbeatSender>,
 ) {
+    let stop = workers.shutdown_token();
+    let mut crashed = BTreeSet::new();
     let mut changes = config.changes();
     changes.mark_changed(); // the configuration may have been reloaded since the server was started
     let (mut lost, mut at_standby) = (heartbeats.map(HeartbeatSender::simulated_failures), BTreeSet::new());
@@ -506,8 +518,14 @@ pub async fn record_until_stopped(
         tokio::select! {
             () = stop.cancelled() => return,
             _ = changes.changed() => server.set_cameras(&config.now().cameras).await,
-            () = tokio::time::sleep(START_RETRY), if server.has_unstarted_stream(&config.now().cameras) => {
-                server.set_cameras(&config.now().cameras).await;
+            () = tokio::time::sleep(START_RETRY) => {
+                // Only the next run of the agent can recover the segment that such a recorder has left open.
+                for stream in server.crashed_streams().filter(|stream| crashed.insert((*stream).clone())) {
+                    workers.add(format!("recorder of {stream}")).die("its thread has panicked");
+                }
+                if server.has_unstarted_stream(&config.now().cameras) {
+                    server.set_cameras(&config.now().cameras).await;
+                }
             }
             cameras = let_go => server.connect_now(&cameras),
             () = becomes(&mut lost, true) => {

@@ -34,10 +34,9 @@ pub(crate) struct HealthReports {
 
 impl HealthReports {
     /// Never returns.
-    pub(crate) async fn run(self) {
-        let reports = Arc::new(self);
+    pub(crate) async fn run(self: Arc<Self>) {
         loop {
-            let reports = reports.clone();
+            let reports = self.clone();
             if let Ok(Err(error)) = tokio::task::spawn_blocking(move || reports.report()).await {
                 tracing::warn!(%error, "can't tell the installer how the agent is");
             }

@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use openraft::RaftMetrics;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::storage::RaftLogStorage;
+use service::workers::Worker;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
 
@@ -96,9 +97,15 @@ impl ControlLog {
         let watched = Arc::new(WatchChannels::default());
         let lease = options.timing.election_max;
         watched.publish_metrics(&raft.metrics().borrow_watched(), lease);
-        let watching = watch((raft.clone(), calls.clone()), watched.clone(), disk.failed(), lease);
-        let tracking = track_member_formats((raft.clone(), calls.clone()), disk.clone(), watched.clone());
-        let (tasks, changing) = ([tokio::spawn(watching), tokio::spawn(tracking)], Mutex::default());
+        let parts = (raft.clone(), calls.clone(), disk.clone(), watched.clone());
+        let watching = spawn_lasting(parts.clone(), move |(raft, calls, disk, watched)| {
+            watch((raft, calls), watched, disk.failed(), lease)
+        });
+        let tracking = spawn_lasting(parts, |(raft, calls, disk, watched)| {
+            track_member_formats((raft, calls), disk, watched)
+        });
+        let tasks = [watching, tracking];
+        let changing = Mutex::default();
         let arrived_pieces = parking_lot::Mutex::default();
         let inner = Arc::new(Inner {
             options,
@@ -113,7 +120,7 @@ impl ControlLog {
             changing,
             arrived_pieces,
         });
-        inner.recovery.get_or_init(|| tokio::spawn(WeakLog(Arc::downgrade(&inner)).recover()));
+        inner.recovery.get_or_init(|| spawn_lasting(Arc::downgrade(&inner), |log| WeakLog(log).recover()));
         Ok(Self(inner))
     }
 
@@ -291,4 +298,13 @@ impl Drop for Inner {
             });
         }
     }
+}
+
+/// Starts a task that begins again with a copy of `state` whenever it panics.
+fn spawn_lasting<S, F>(state: S, run: impl Fn(S) -> F + Send + 'static) -> JoinHandle<()>
+where
+    S: Clone + Send + 'static,
+    F: Future<Output = ()> + Send,
+{
+    tokio::spawn(async move { Worker::default().retry_panics(move || run(state.clone())).await })
 }

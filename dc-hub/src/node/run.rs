@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context;
-use archive::disk_recovery::{RestartAfterDiskRecovery, WatchedComponent};
+use archive::disk_recovery::{self, WatchedComponent};
 use archive::disks::{self, ArchiveOwner};
 use archive::live::LiveSegments;
 use cluster::NodeContext;
@@ -73,6 +74,8 @@ const SITE_CONFIGS_DIR: &str = "cameras";
 const CAMERA_LISTS_DIR: &str = "camera-lists";
 /// Subfolder of the vault: replication policies of sites.
 const POLICIES: &str = "replicate";
+/// A node runs for this long before it restarts for a dead worker. An alert about one that dies at every start needs a minute.
+const UPTIME_MIN: Duration = Duration::from_secs(120);
 
 /// Runs a hub node until `stop`.
 ///
@@ -104,6 +107,7 @@ async fn run_until(
     let node = Node::open(config, identity, site_authority, Workers::new(stop.clone()))?;
     let (config, workers) = (&*node.config.now(), &node.workers);
 
+    workers.restart_for_dead_workers(UPTIME_MIN);
     disks::stop_despite_hung_disk(node.vault.archive(), workers)?;
     let disks = disks::watch(node.vault.archive(), ArchiveOwner::Vault, workers)?;
     let (disk_upkeep, upkeep_threads) = DiskUpkeep::start(&node.config, &node.vault, workers)?;
@@ -145,7 +149,7 @@ async fn run_until(
         (relay.clone(), tcp.relay_connections()),
         |(relay, incoming), _| Box::pin(relay.serve_pipes(incoming)),
     );
-    let restart = node.restart_after_disk_recovery(&log);
+    node.restart_after_disk_recovery(&log);
     let founding = founding::bootstrap_if_new(&config.control, &log, &admission, workers).await?;
     node.site_authority.load(&log);
     let is_known = admission.update(&log.state())?;
@@ -253,8 +257,10 @@ async fn run_until(
     };
     Backups::start(context, storage, issuers, config_file, config.vault.dir.join(audit_log::DIR));
     let copying = (config.control.role == NodeRole::Full).then(|| {
-        let (log, me, vault) = (log.clone(), config.control.node, config.vault.dir.clone());
-        workers.spawn_graceful("copy for a restore", |worker| restore::copy::keep(log, me, vault, worker))
+        let state = (log.clone(), config.control.node, config.vault.dir.clone());
+        workers.keep_running_graceful("copy for a restore", state, |(log, me, vault), worker| {
+            Box::pin(restore::copy::keep(log.clone(), *me, vault.clone(), worker.clone()))
+        })
     });
     let mut http = routes::start(context, &downlink, registrar.clone(), hub, services).await?;
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening for sites");
@@ -276,7 +282,7 @@ async fn run_until(
     log.stop().await;
     http.ended().await;
     stop_threads(disks.into_iter().chain(upkeep_threads)).await;
-    restart.end()
+    workers.outcome()
 }
 
 /// What a node opens before its control log.
@@ -392,7 +398,7 @@ impl Node {
         })
     }
 
-    fn restart_after_disk_recovery(&self, log: &ControlLog) -> RestartAfterDiskRecovery {
+    fn restart_after_disk_recovery(&self, log: &ControlLog) {
         let (vault, log_stopped) = (self.vault.clone(), log.stopped());
         let control_dir = &self.config.now().control.dir;
         let parts = vec![
@@ -401,7 +407,7 @@ impl Node {
                 log_stopped.borrow().is_some()
             }),
         ];
-        RestartAfterDiskRecovery::watch_all(parts, &self.workers)
+        disk_recovery::watch(parts, &self.workers);
     }
 
     /// They follow the configuration from now on.

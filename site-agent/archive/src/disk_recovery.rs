@@ -7,7 +7,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use service::workers::Workers;
@@ -18,21 +17,17 @@ use crate::store::{Archive, DiskSpace, SpaceReservation};
 /// How often to check.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// Did the process end in order to be restarted?
-#[derive(Clone, Debug, Default)]
-pub struct RestartAfterDiskRecovery(Arc<AtomicBool>);
-
 /// A part of the program that stops permanently when its disk fails.
 pub struct WatchedComponent {
     /// Has it stopped?
-    failed: Box<dyn Fn() -> bool + Send>,
+    failed: Box<dyn Fn() -> bool + Send + Sync>,
     /// Would it work after a restart? Accesses the disk and may block.
     works: Arc<dyn Fn() -> bool + Send + Sync>,
 }
 
 impl WatchedComponent {
     /// An archive. `failed` reports other failures on its disk.
-    pub fn archive(archive: Archive, failed: impl Fn() -> bool + Send + 'static) -> Self {
+    pub fn archive(archive: Archive, failed: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         let works = move || {
             archive.disk_space().admits(PIECE.len() as u64, SpaceReservation::Media)
                 && probe(archive.dir()).is_ok()
@@ -41,7 +36,7 @@ impl WatchedComponent {
     }
 
     /// Data in a folder that needs this many free bytes.
-    pub fn folder(dir: &Path, bytes: u64, failed: impl Fn() -> bool + Send + 'static) -> Self {
+    pub fn folder(dir: &Path, bytes: u64, failed: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         let dir = dir.to_owned();
         let works = move || {
             let room = DiskSpace::new(&dir);
@@ -53,41 +48,17 @@ impl WatchedComponent {
     }
 }
 
-impl RestartAfterDiskRecovery {
-    /// Watches an archive. Shuts the daemon down to restart it.
-    pub fn watch(archive: Archive, failed: impl Fn() -> bool + Send + 'static, workers: &Workers) -> Self {
-        Self::watch_all(vec![WatchedComponent::archive(archive, failed)], workers)
-    }
-
-    /// Watches several parts. The program ends when some of them have failed and all their disks work
-    /// again.
-    pub fn watch_all(parts: Vec<WatchedComponent>, workers: &Workers) -> Self {
-        let restart = Self::default();
-        let (is_due, shutdown) = (restart.0.clone(), workers.shutdown_token());
-        workers.spawn_until_shutdown("disk recovery", |_| async move {
+/// Restarts the daemon when some of these parts have failed and all their disks work again.
+pub fn watch(parts: Vec<WatchedComponent>, workers: &Workers) {
+    workers.keep_running("disk recovery", (parts, workers.clone()), |(parts, workers), _| {
+        Box::pin(async move {
             work_again(parts).await;
-            tracing::error!(
-                "a failed disk works again: exiting so that the service manager restarts the daemon"
-            );
-            is_due.store(true, Ordering::Relaxed);
-            shutdown.cancel();
-        });
-        restart
-    }
-
-    /// Does the program end for this reason?
-    pub fn is_due(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    /// The result of the program: an error if it has to be restarted.
-    pub fn end(&self) -> anyhow::Result<()> {
-        anyhow::ensure!(!self.is_due(), "a failed disk works again: restart this program");
-        Ok(())
-    }
+            workers.restart_daemon("a failed disk works again");
+        })
+    });
 }
 
-async fn work_again(parts: Vec<WatchedComponent>) {
+async fn work_again(parts: &[WatchedComponent]) {
     let mut looks = tokio::time::interval(LOOK);
     looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
@@ -107,6 +78,8 @@ async fn work_again(parts: Vec<WatchedComponent>) {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
     use tokio_util::sync::CancellationToken;
 
     use super::*;
@@ -117,15 +90,15 @@ mod tests {
         let archive = Archive::open(dir.path()).unwrap();
         let (failed, stop) = (Arc::new(AtomicBool::new(false)), CancellationToken::new());
         let failed_flag = failed.clone();
-        let restart = RestartAfterDiskRecovery::watch(
-            archive,
-            move || failed_flag.load(Ordering::Relaxed),
-            &Workers::new(stop.clone()),
+        let workers = Workers::new(stop.clone());
+        watch(
+            vec![WatchedComponent::archive(archive, move || failed_flag.load(Ordering::Relaxed))],
+            &workers,
         );
-        assert!(restart.end().is_ok() && !stop.is_cancelled(), "nothing is wrong");
+        assert!(workers.outcome().is_ok() && !stop.is_cancelled(), "nothing is wrong");
         failed.store(true, Ordering::Relaxed);
         stop.cancelled().await;
-        assert!(restart.is_due() && restart.end().is_err());
+        assert!(workers.is_restart_due() && workers.outcome().is_err());
     }
 
     #[tokio::test]
@@ -142,11 +115,12 @@ mod tests {
             WatchedComponent::folder(dir.path(), 1, || true),
             WatchedComponent::folder(dir.path(), u64::MAX, broken),
         ];
-        let restart = RestartAfterDiskRecovery::watch_all(parts, &Workers::new(stop.clone()));
+        let workers = Workers::new(stop.clone());
+        watch(parts, &workers);
         for _ in 0..2 {
             looks.notified().await; // the second look comes after the first has led to nothing
         }
-        assert!(!stop.is_cancelled() && !restart.is_due());
+        assert!(!stop.is_cancelled() && !workers.is_restart_due());
         stop.cancel();
     }
 

@@ -30,16 +30,21 @@ impl ModuleHost {
     /// Loads the states from the daemon's folder, and saves them there from now on.
     pub fn start(dir: &Path, workers: &Workers) -> Self {
         let states = ModuleStates::open(dir.join(STATES_FOLDER));
-        let (saved, mut changes) = (states.clone(), states.changes());
-        workers.spawn_until_shutdown("module states", |worker| async move {
-            while changes.changed().await.is_ok() {
-                if let Err(error) = saved.save().await {
-                    worker.record_error(format!("can't save the state of a module: {error}"));
-                    changes.mark_changed();
-                }
-                tokio::time::sleep(SAVE_INTERVAL).await;
-            }
-        });
+        workers.keep_running(
+            "module states",
+            (states.clone(), states.changes()),
+            |(saved, changes), worker| {
+                Box::pin(async move {
+                    while changes.changed().await.is_ok() {
+                        if let Err(error) = saved.save().await {
+                            worker.record_error(format!("can't save the state of a module: {error}"));
+                            changes.mark_changed();
+                        }
+                        tokio::time::sleep(SAVE_INTERVAL).await;
+                    }
+                })
+            },
+        );
         Self { states, ..Self::default() }
     }
 

@@ -34,21 +34,25 @@ impl Service {
     /// Serves until the task is stopped. While it can't, it is a failed worker in the status, and keeps trying.
     pub fn start(self, viewing: Viewing, workers: &Workers) -> Task {
         viewing.set_rtsp_state(RtspState::Down("it is starting".to_owned()));
-        workers.spawn_graceful("RTSP server", |worker| async move {
-            let stop = worker.stop_token();
-            let mut reported = String::new();
-            while let Err(error) = self.serve(&viewing, &worker, &mut reported).await {
-                let error = wire::text::format_error_chain(&*error);
-                if error != reported {
-                    viewing.set_rtsp_state(RtspState::Down(error.clone()));
-                    worker.fail(&error);
-                    reported = error;
-                }
-                if stop.run_until_cancelled(tokio::time::sleep(RETRY)).await.is_none() {
-                    return;
-                }
-            }
+        workers.keep_running_graceful("RTSP server", (self, viewing), |(service, viewing), worker| {
+            Box::pin(service.keep_serving(viewing, worker))
         })
+    }
+
+    async fn keep_serving(&self, viewing: &Viewing, worker: &Worker) {
+        let stop = worker.stop_token();
+        let mut reported = String::new();
+        while let Err(error) = self.serve(viewing, worker, &mut reported).await {
+            let error = wire::text::format_error_chain(&*error);
+            if error != reported {
+                viewing.set_rtsp_state(RtspState::Down(error.clone()));
+                worker.fail(&error);
+                reported = error;
+            }
+            if stop.run_until_cancelled(tokio::time::sleep(RETRY)).await.is_none() {
+                return;
+            }
+        }
     }
 
     async fn serve(&self, viewing: &Viewing, worker: &Worker, reported: &mut String) -> anyhow::Result<()> {

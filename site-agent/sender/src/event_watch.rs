@@ -54,10 +54,10 @@ struct News {
 
 impl EventFootageWatch {
     /// Only returns if the archive is closed.
-    pub async fn run(self, worker: Worker) {
+    pub async fn run(&self, worker: &Worker) {
         tokio::select! {
-            () = self.follow(Subject::Owed, &worker) => {}
-            () = self.follow(Subject::Contending, &worker) => {}
+            () = self.follow(Subject::Owed, worker) => {}
+            () = self.follow(Subject::Contending, worker) => {}
         }
     }
 

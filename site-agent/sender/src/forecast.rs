@@ -55,7 +55,7 @@ pub struct ForecastCache(Mutex<Option<BacklogPlan>>);
 
 impl Forecaster {
     /// Updates the forecast regularly. Never returns.
-    pub async fn run(self, cache: Arc<ForecastCache>, worker: Worker) {
+    pub async fn run(&self, cache: &ForecastCache, worker: &Worker) {
         let mut reported = ReportedLosses::default();
         loop {
             self.wait_until_measured().await;
@@ -296,7 +296,7 @@ mod tests {
         let (site, origin) = (SiteId::new("shop-1").unwrap(), "1".repeat(32).parse().unwrap());
         let forecaster = Forecaster { view, site, replication, archive, origin, uplink: uplink.clone() };
         uplink.set_down("cut");
-        tokio::spawn(forecaster.run(Arc::default(), service::workers::Workers::default().add("forecast")));
+        tokio::spawn(async move { forecaster.run(&ForecastCache::default(), &Worker::default()).await });
 
         let while_cut = forecasts.recv().await.unwrap();
         uplink.update(|state| (state.connected, state.since_us) = (true, wire::clock::wall()));

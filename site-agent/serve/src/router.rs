@@ -193,11 +193,18 @@ pub fn daemon_api(
         release,
     });
     let (workers, state) = (extras.workers, || Arc::downgrade(&shared));
-    workers.spawn_until_shutdown("coverage summaries", |_| strips::keep_up_to_date(state()));
-    workers.spawn_until_shutdown("exports", |_| exports::work(state()));
-    workers
-        .spawn_until_shutdown("old exports", |_| exports::age(shared.exports.clone(), shared.cases.clone()));
-    workers.spawn_until_shutdown("change stream", |_| changes::watch(state(), extras.topics));
+    workers.keep_running("coverage summaries", state(), |state, worker| {
+        Box::pin(until_api_ends(strips::keep_up_to_date(state.clone()), state, worker))
+    });
+    workers.keep_running("exports", state(), |state, worker| {
+        Box::pin(until_api_ends(exports::work(state.clone()), state, worker))
+    });
+    workers.keep_running("old exports", (shared.exports.clone(), shared.cases.clone()), |(all, cases), _| {
+        Box::pin(exports::age(all.clone(), cases.clone()))
+    });
+    workers.keep_running("change stream", (state(), extras.topics), |(state, topics), worker| {
+        Box::pin(until_api_ends(changes::watch(state.clone(), topics.clone()), state, worker))
+    });
     let (stopping, not_ready) = (workers.shutdown_token(), extras.not_ready);
     let ready = move || {
         let why = stopping.is_cancelled().then(|| "it is stopping".to_owned());
@@ -286,4 +293,16 @@ async fn metrics(State(shared): App) -> Result<Response, ApiError> {
     let text = tokio::task::spawn_blocking(move || shared.served.metrics.to_string());
     let text = text.await.map_err(|error| ApiError::new(ErrorKind::Internal, error.to_string()))?;
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response())
+}
+
+/// Runs a job that returns when the API has ended, after which it isn't started again.
+async fn until_api_ends(
+    job: impl Future<Output = ()>,
+    state: &std::sync::Weak<ApiState>,
+    worker: &service::workers::Worker,
+) {
+    job.await;
+    if state.strong_count() == 0 {
+        worker.stop_token().cancel();
+    }
 }

@@ -83,7 +83,7 @@ impl GatewayService {
         }
     }
 
-    pub(crate) async fn run(mut self, worker: Worker) {
+    pub(crate) async fn run(&mut self, worker: &Worker) {
         let mut last_error = None;
         loop {
             let updated =

@@ -53,13 +53,17 @@ impl Responder {
         };
         let address = socket.local_addr()?;
         tracing::info!(%address, "listening on UDP for health checks from the hub, relayed by this site's gateways");
-        Ok(Self { address, _task: workers.spawn("liveness responder", |_| prover.serve(socket)) })
+        let task =
+            workers.keep_running_as_task("liveness responder", (prover, socket), |(prover, socket), _| {
+                Box::pin(prover.serve(socket))
+            });
+        Ok(Self { address, _task: task })
     }
 }
 
 impl Prover {
     /// Reads as fast as it can, so that a flood from one device doesn't crowd out the gateway's datagrams.
-    async fn serve(self, socket: UdpSocket) {
+    async fn serve(&self, socket: &UdpSocket) {
         let mut limits = ProofLimits::new(wire::clock::now());
         // One more, so that a longer datagram isn't cut to the right length.
         let mut datagram = [0; CHALLENGE_BYTES + 1];

@@ -11,6 +11,7 @@ use anyhow::{Context, anyhow, bail};
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use service::workers::Worker;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
@@ -40,10 +41,11 @@ struct Target {
 }
 
 impl HeartbeatSender {
-    /// Keeps connections to all voters. Never returns.
+    /// Keeps connections to all voters. A panic in one of them counts against `worker`, and leaves the others alone. Never returns.
     pub(crate) async fn maintain_connections(
         self: &Arc<Self>,
         dialling: DialContext,
+        worker: &Worker,
     ) -> std::convert::Infallible {
         let mut roster = self.roster.subscribe();
         let mut reached: Vec<(Option<Member>, AbortOnDropHandle<()>)> = Vec::new();
@@ -54,7 +56,12 @@ impl HeartbeatSender {
                 if !reached.iter().any(|(other, _)| *other == member) {
                     let (heartbeats, dialling) = (self.clone(), dialling.clone());
                     let target = member.clone();
-                    let task = tokio::spawn(async move { heartbeats.keep(target, dialling).await });
+                    let worker = worker.clone();
+                    let task = tokio::spawn(async move {
+                        worker
+                            .retry_panics(|| heartbeats.clone().keep(target.clone(), dialling.clone()))
+                            .await;
+                    });
                     reached.push((member, AbortOnDropHandle::new(task)));
                 }
             }

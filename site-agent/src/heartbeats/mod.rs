@@ -246,11 +246,16 @@ impl HeartbeatSender {
 
     /// Starts everything that doesn't depend on a connection.
     pub fn start(self: &Arc<Self>, workers: &Workers) -> [Task; 3] {
-        let [heartbeats, drills, holds] = [(); 3].map(|()| self.clone());
         [
-            workers.spawn("heartbeats", |_| async move { match heartbeats.beat().await {} }),
-            workers.spawn("drills", |_| async move { match drills.drill().await {} }),
-            workers.spawn("holds", |_| async move { match holds.keep_holds().await {} }),
+            workers.keep_running_as_task("heartbeats", self.clone(), |sender, _| {
+                Box::pin(async move { match sender.beat().await {} })
+            }),
+            workers.keep_running_as_task("drills", self.clone(), |sender, _| {
+                Box::pin(async move { match sender.drill().await {} })
+            }),
+            workers.keep_running_as_task("holds", self.clone(), |sender, _| {
+                Box::pin(async move { match sender.keep_holds().await {} })
+            }),
         ]
     }
 
@@ -260,6 +265,7 @@ impl HeartbeatSender {
         heartbeats.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             heartbeats.tick().await;
+            service::failpoint::reached("heartbeat/due");
             if let Some(clock) = &self.parts.clock {
                 clock.update();
             }

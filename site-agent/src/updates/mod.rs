@@ -52,19 +52,22 @@ impl Updates {
     pub(crate) fn start(places: Places, config: RunningConfig, workers: &Workers) -> Self {
         let (changes, readiness) = watch::channel(readiness_of(&places));
         let download = Arc::new(Mutex::new(Download::new(places.clone())));
-        let own = download.clone();
-        workers.spawn_until_shutdown("updates from the hub", |_| async move {
-            loop {
-                tokio::time::sleep(READINESS_INTERVAL).await;
-                let (places, download) = (places.clone(), own.clone());
-                let look = move || {
-                    download.lock().discard_if_abandoned(clock::now());
-                    readiness_of(&places)
-                };
-                if let Ok(now) = tokio::task::spawn_blocking(look).await {
-                    changes.send_replace(now);
+        let state = (places, download.clone(), changes);
+        workers.keep_running("updates from the hub", state, |(places, download, changes), _| {
+            Box::pin(async move {
+                loop {
+                    tokio::time::sleep(READINESS_INTERVAL).await;
+                    let places = places.clone();
+                    let download = download.clone();
+                    let look = move || {
+                        download.lock().discard_if_abandoned(clock::now());
+                        readiness_of(&places)
+                    };
+                    if let Ok(now) = tokio::task::spawn_blocking(look).await {
+                        changes.send_replace(now);
+                    }
                 }
-            }
+            })
         });
         Self { config, download, readiness }
     }

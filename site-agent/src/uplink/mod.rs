@@ -191,7 +191,7 @@ impl Uplink {
         loop {
             tokio::select! {
                 () = self.keep_connected(&book, &settings, cancel) => return,
-                never = self.heartbeats.maintain_connections(dialling.clone()) => match never {},
+                never = self.heartbeats.maintain_connections(dialling.clone(), &self.worker) => match never {},
                 () = self.heartbeats.until_link(false) => self.set_down("a drill simulates a lost connection"),
             }
             tokio::select! {

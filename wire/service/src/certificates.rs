@@ -125,7 +125,8 @@ pub fn warn_before_expiry(
     certificates: impl Fn() -> Vec<Certificate> + Send + Sync + 'static,
     workers: &Workers,
 ) {
-    workers.spawn_until_shutdown("certificate expiry", |_| warn(certificates));
+    workers
+        .keep_running("certificate expiry", certificates, |certificates, _| Box::pin(warn(&*certificates)));
 }
 
 async fn warn(certificates: impl Fn() -> Vec<Certificate>) {

@@ -2,11 +2,13 @@
 //! there.
 //!
 //! With `HOLDFAST_DIE_AT=commit/moved:3`, the process aborts when it reaches that step for the third time,
-//! without closing or flushing anything, as after SIGKILL. Without the variable, a step costs one
-//! comparison.
+//! without closing or flushing anything, as after SIGKILL. Without the variable, a step costs three
+//! comparisons.
 //!
 //! With `HOLDFAST_PAUSE_DIR=DIR`, the process freezes as after SIGSTOP when it reaches a step whose [`pause_file`] is in
 //! that folder. It deletes the file first, so each file freezes one process once.
+//!
+//! With `HOLDFAST_PANIC_DIR=DIR`, a step panics each time that it is reached while a file of the same name is in that folder.
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -16,6 +18,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 pub const VARIABLE: &str = "HOLDFAST_DIE_AT";
 /// The name of the environment variable for pauses.
 pub const PAUSE_VARIABLE: &str = "HOLDFAST_PAUSE_DIR";
+/// The name of the environment variable for panics.
+pub const PANIC_VARIABLE: &str = "HOLDFAST_PANIC_DIR";
 
 /// Steps of a site's recorder.
 pub const SITE_STEPS: [&str; 10] = [
@@ -73,6 +77,10 @@ pub fn reached(step: &'static str) {
     if pauses.as_ref().is_some_and(|dir| std::fs::remove_file(pause_file(dir, step)).is_ok()) {
         freeze();
     }
+    static PANICS: OnceLock<Option<PathBuf>> = OnceLock::new();
+    let panics = PANICS.get_or_init(|| std::env::var_os(PANIC_VARIABLE).map(PathBuf::from));
+    let is_asked = panics.as_ref().is_some_and(|dir| pause_file(dir, step).exists());
+    assert!(!is_asked, "{PANIC_VARIABLE} asks for a panic at {step}");
 }
 
 pub fn pause_file(dir: &Path, step: &str) -> PathBuf {

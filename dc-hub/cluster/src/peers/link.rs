@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use control_log::PeerError;
 use decide::NodeId;
+use service::workers::Worker;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use wire::backoff::Backoff;
@@ -48,7 +49,8 @@ impl Link {
             has_called: has_called.clone(),
             state,
         };
-        Self { address, current, outbox, has_called, dial_task: tokio::spawn(dialler.run()) }
+        let dial_task = tokio::spawn(async move { Worker::default().retry_panics(|| dialler.run()).await });
+        Self { address, current, outbox, has_called, dial_task }
     }
 
     pub(super) fn peer(&self) -> &PeerAddress {
@@ -96,7 +98,7 @@ struct Dialler {
 }
 
 impl Dialler {
-    async fn run(self) {
+    async fn run(&self) {
         let mut retry = RETRY;
         loop {
             match self.dial().await {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use control_log::Member;
 use decide::NodeId;
 use parking_lot::Mutex;
+use service::workers::Worker;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 use wire::UnixMicros;
@@ -74,8 +75,13 @@ impl Links {
             tasks.retain(|node, _| others.contains(node));
             self.by_node.lock().retain(|node, _| others.contains(node));
             for node in others {
-                let start =
-                    || AbortOnDropHandle::new(tokio::spawn(self.clone().keep_one(node, peers.clone())));
+                let start = || {
+                    let links = self.clone();
+                    let peers = peers.clone();
+                    AbortOnDropHandle::new(tokio::spawn(async move {
+                        Worker::default().retry_panics(|| links.keep_one(node, &peers)).await;
+                    }))
+                };
                 tasks.entry(node).or_insert_with(start);
             }
             if members.changed().await.is_err() {
@@ -84,7 +90,7 @@ impl Links {
         }
     }
 
-    async fn keep_one(self, node: NodeId, peers: HubPeers) {
+    async fn keep_one(&self, node: NodeId, peers: &HubPeers) {
         loop {
             if let Some((control, address)) = peers.connection(node) {
                 match peers.dial(&address, Protocol::Relay, &transport_settings()).await {

@@ -71,9 +71,9 @@ impl FootageForwarder {
             settings,
             shown: Mutex::default(),
         });
-        let task = node.workers.spawn_graceful("forwarding to other nodes", |worker| {
-            supervisor::run(shared.clone(), worker.stop_token())
-        });
+        let task = node
+            .workers
+            .spawn_graceful("forwarding to other nodes", |worker| supervisor::run(shared.clone(), worker));
         Ok(Self { shared, task })
     }
 

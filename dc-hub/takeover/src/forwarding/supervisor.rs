@@ -9,6 +9,7 @@ use custody::storage::Keeping;
 use decide::NodeId;
 use decide::control::{ControlState, LogFormat};
 use sender::RecorderKind;
+use service::workers::Worker;
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;
@@ -56,7 +57,8 @@ struct Supervisor {
     tasks: JoinSet<Job>,
 }
 
-pub(super) async fn run(shared: Arc<Shared>, cancel: CancellationToken) {
+pub(super) async fn run(shared: Arc<Shared>, worker: Worker) {
+    let cancel = worker.stop_token();
     let (archive, log) = (shared.archive.clone(), shared.node.log.clone());
     let (mut events, mut follow) = (archive.events(), log.follow());
     let (mut offers, mut searches) =
@@ -81,11 +83,10 @@ pub(super) async fn run(shared: Arc<Shared>, cancel: CancellationToken) {
                     continue;
                 }
             }
-            // One that panicked has said so.
             Some(Ok(job)) = supervisor.tasks.join_next() => drop(supervisor.running.remove(&job)),
             () = cancel.cancelled() => break,
         }
-        supervisor.start_jobs(&cancel).await;
+        supervisor.start_jobs(&worker).await;
     }
     cancel.cancel();
     while supervisor.tasks.join_next().await.is_some() {}
@@ -120,7 +121,7 @@ impl Supervisor {
         std::mem::replace(&mut self.wanted, wanted) != self.wanted
     }
 
-    async fn start_jobs(&mut self, cancel: &CancellationToken) {
+    async fn start_jobs(&mut self, worker: &Worker) {
         let shared = self.shared.clone();
         let (archive, state) = (&shared.archive, shared.node.log.state());
         self.follow(&state);
@@ -143,10 +144,16 @@ impl Supervisor {
             }
             self.to_offer.remove(&job);
             if has_work {
-                let (shared, token) = (shared.clone(), cancel.child_token());
+                let (shared, token) = (shared.clone(), worker.stop_token().child_token());
+                let worker = worker.clone();
                 self.running.insert(job.clone(), (delivery, token.clone()));
                 self.tasks.spawn(async move {
-                    forward(&shared, &job.site, delivery, &token).await;
+                    let forwarding = || async {
+                        if !token.is_cancelled() {
+                            forward(&shared, &job.site, delivery, &token).await;
+                        }
+                    };
+                    worker.retry_panics(forwarding).await;
                     job
                 });
             }

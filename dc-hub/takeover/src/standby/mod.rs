@@ -50,10 +50,9 @@ use decide::heartbeat::Heartbeat;
 use decide::standby::{LostCameras, StandbyRunnerSettings, StreamRole};
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
 use parking_lot::Mutex;
-use service::workers::{Task, Workers};
+use service::workers::{Task, Worker, Workers};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
 
 use crate::gateways::Gateways;
 pub use config_store::CameraHosts;
@@ -146,8 +145,7 @@ impl StandbyHost {
         let (head_starts, head_starts_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
         let (states, followed) = watch::channel(Arc::<ControlState>::default());
         let shared = Arc::new(Shared { options, answers, beats, head_starts, sites: Mutex::default() });
-        let task = workers
-            .spawn_graceful("standbys", |worker| supervise(shared.clone(), followed, worker.stop_token()));
+        let task = workers.spawn_graceful("standbys", |worker| supervise(shared.clone(), followed, worker));
         (
             Self { states, shared, task },
             StandbyReportReceivers {
@@ -209,11 +207,8 @@ impl StandbyHost {
 }
 
 /// Runs one task for each site that this node watches. It refuses none, since the control log relies on it.
-async fn supervise(
-    shared: Arc<Shared>,
-    mut states: watch::Receiver<Arc<ControlState>>,
-    cancel: CancellationToken,
-) {
+async fn supervise(shared: Arc<Shared>, mut states: watch::Receiver<Arc<ControlState>>, worker: Worker) {
+    let cancel = worker.stop_token();
     let (mut tasks, mut earlier, mut ended_site) = (JoinSet::new(), Arc::<ControlState>::default(), None);
     loop {
         let state = states.borrow_and_update().clone();
@@ -244,20 +239,25 @@ async fn supervise(
             drop(sites);
             let (shared, site, states) = (shared.clone(), site.clone(), states.clone());
             let cancel = cancel.clone();
+            let worker = worker.clone();
             tasks.spawn(async move {
-                let running = site::run(shared, site.clone(), (states, news), noticed, cancel);
-                // Remove the site even if its task has panicked.
-                (site, tokio::spawn(running).await)
+                let running =
+                    site::run(shared.clone(), site.clone(), (states, news), noticed, cancel.clone());
+                if let Err(error) = tokio::spawn(running).await {
+                    if let Some(handle) = shared.sites.lock().get_mut(&site) {
+                        handle.protection.clear();
+                    }
+                    let pause = worker.note_crash(format!("the standby of site {site} has stopped: {error}"));
+                    cancel.run_until_cancelled(tokio::time::sleep(pause)).await;
+                }
+                site
             });
         }
         earlier = state;
         tokio::select! {
             changed = states.changed() => if changed.is_err() { break },
             Some(ended) = tasks.join_next() => {
-                if let Ok((site, ended)) = ended {
-                    if let Err(error) = ended {
-                        tracing::error!(%site, %error, "the standby of a site has stopped unexpectedly");
-                    }
+                if let Ok(site) = ended {
                     shared.sites.lock().remove(&site);
                     ended_site = Some(site); // it may be wanted again by now
                 }

@@ -24,22 +24,28 @@ const INCOMING_FOR: Duration = Duration::from_secs(24 * 3600);
 
 /// Starts the worker. From now on, searches also leave out expired events that retention hasn't removed yet.
 pub fn start_erasure(archive: &Archive, settings: RetentionSettings, workers: &Workers) {
-    let (hiding, mut erasure) = (hidden_events::hide(archive, &settings), Erasure::new(archive, settings));
-    workers.spawn_until_shutdown("erasure of expired data", |worker| async move {
-        let _hiding = hiding;
-        loop {
-            if erasure.slices.is_empty() {
-                tokio::time::sleep(EVERY).await;
-            }
-            let worker = worker.clone();
-            let stepping = tokio::task::spawn_blocking(move || {
-                erasure.step(&worker);
-                erasure
-            });
-            let Ok(stepped) = stepping.await else { return };
-            erasure = stepped;
-        }
+    let hiding = hidden_events::hide(archive, &settings);
+    let state = (archive.clone(), settings, hiding);
+    workers.keep_running("erasure of expired data", state, |(archive, settings, _hiding), worker| {
+        Box::pin(keep_erasing(Erasure::new(archive, settings.clone()), worker))
     });
+}
+
+async fn keep_erasing(mut erasure: Erasure, worker: &Worker) {
+    loop {
+        if erasure.slices.is_empty() {
+            tokio::time::sleep(EVERY).await;
+        }
+        let reporting = worker.clone();
+        let stepping = tokio::task::spawn_blocking(move || {
+            erasure.step(&reporting);
+            erasure
+        });
+        match stepping.await {
+            Ok(stepped) => erasure = stepped,
+            Err(error) => return worker.fail(error),
+        }
+    }
 }
 
 pub(super) struct Erasure {

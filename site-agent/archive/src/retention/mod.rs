@@ -179,7 +179,11 @@ impl RetentionWorker {
         }
     }
 
+    /// Is called again after a panic, so it relies on nothing that an interrupted step may have left half updated.
     fn run(&mut self, worker: &Worker) {
+        self.survey = Survey::default();
+        self.events = EventSweep::default();
+        self.pruning = PruningSweep::default();
         let archive = self.archive.clone();
         let room = archive.disk_space();
         room.serve();
@@ -191,6 +195,7 @@ impl RetentionWorker {
 
     /// Runs steps until nothing is left to do.
     fn steps(&mut self, worker: &Worker) {
+        service::failpoint::reached("retention/due");
         let archive = self.archive.clone();
         let room = archive.disk_space();
         let mut pruned_at = wire::clock::now();

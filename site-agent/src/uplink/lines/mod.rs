@@ -84,6 +84,7 @@ impl<'a> LineWatch<'a> {
 
     /// Reads the meters, and tells the sender and the status.
     fn look(&mut self) -> Vec<UplinkLine> {
+        service::failpoint::reached("uplink/metered");
         let Uplink { config, heartbeats, replication, status, .. } = self.uplink;
         let (config, link, now) = (config.now(), status.snapshot(), clock::now());
         let elapsed = now - std::mem::replace(&mut self.looked, now);

@@ -14,6 +14,11 @@ pub struct Worker {
     pub last_error: Option<WorkerError>,
 }
 
+impl Worker {
+    /// What a failed worker waits for if it can't be started again by itself.
+    pub const DAEMON_RESTART: &str = "a restart of the daemon";
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WorkerState {

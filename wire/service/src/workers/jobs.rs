@@ -4,22 +4,24 @@
 //!
 //! 1. A round that has called [`Worker::retry`] or [`Worker::postpone`] is repeated soon, whatever it would have waited for.
 //! 2. A job that has asked to retry in [`FAILURES_MAX`] rounds in a row is listed as failed, until a round succeeds.
-//! 3. A job that panics or returns is started again. It is listed as failed until it has run for [`PROBATION`].
+//! 3. A job that panics or returns is started again. It is listed as failed until that hasn't happened for [`PROBATION`].
 
 use std::fmt::Display;
-use std::panic::AssertUnwindSafe;
-use std::time::Duration;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::{Duration, Instant};
 
 use api::status::{Worker as Status, WorkerState};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use wire::UnixMicros;
 use wire::backoff::Backoff;
 
-use super::{Task, Worker, Workers, message};
+use super::{ENDED_UNEXPECTEDLY, Task, Worker, Workers, describe_panic};
 
 const AFTER_FAILURE: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
+/// The pause after a panic. The first is so short that a site's heartbeats aren't missed.
+const AFTER_CRASH: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(10));
 /// It doesn't grow, since the job should go on as soon as it can.
 const AFTER_POSTPONING: Duration = Duration::from_secs(2);
 /// With the pauses between them, 25 s.
@@ -34,7 +36,15 @@ pub(super) struct Record {
     last_round: Outcome,
     failures: u32,
     failing_since: Option<UnixMicros>,
-    crashed_at: Option<UnixMicros>,
+    crashes: Option<Crashes>,
+}
+
+/// A series of panics or unexpected ends, each within [`PROBATION`] of the one before.
+#[derive(Clone, Copy, Debug)]
+struct Crashes {
+    first: UnixMicros,
+    last: Instant,
+    count: u32,
 }
 
 /// Of several in one round, the greatest counts.
@@ -59,9 +69,26 @@ impl Record {
         Some(AFTER_FAILURE.after(self.failures - 1))
     }
 
+    fn recent_crashes(&self) -> Option<Crashes> {
+        self.crashes.filter(|crashes| wire::clock::since(crashes.last) < PROBATION)
+    }
+
+    /// Returns the pause before the next start.
+    fn add_crash(&mut self) -> Duration {
+        let earlier = self.recent_crashes();
+        let count = earlier.map_or(0, |crashes| crashes.count);
+        self.crashes = Some(Crashes {
+            first: earlier.map_or_else(wire::clock::wall, |crashes| crashes.first),
+            last: wire::clock::now(),
+            count: count.saturating_add(1),
+        });
+        AFTER_CRASH.after(count)
+    }
+
     /// `own` is what the job says of itself, which can't hide its failures.
     pub(super) fn correct(&self, own: Status) -> Status {
-        let failed = self.crashed_at.or(self.failing_since.filter(|_| self.failures >= FAILURES_MAX));
+        let crashed = self.recent_crashes().map(|crashes| crashes.first);
+        let failed = crashed.or(self.failing_since.filter(|_| self.failures >= FAILURES_MAX));
         match (failed, &self.last_round) {
             _ if matches!(own.state, WorkerState::Stopped | WorkerState::Failed) => own,
             (Some(since_us), _) => Status {
@@ -103,38 +130,71 @@ impl Workers {
     pub fn keep_running_as_task<S: Send + 'static>(&self, name: &str, state: S, run: Run<S>) -> Task {
         self.spawn(name, |worker| supervise(Box::new((state, run)), worker))
     }
+
+    /// Runs a job that ends by itself once [`Worker::stop_token`] is cancelled.
+    pub fn keep_running_graceful<S: Send + 'static>(&self, name: &str, state: S, run: Run<S>) -> Task {
+        self.spawn_graceful(name, |worker| supervise(Box::new((state, run)), worker))
+    }
 }
 
 async fn supervise(mut job: Box<dyn Job>, worker: Worker) {
-    let mut pauses = AFTER_FAILURE;
+    let stop = worker.stop_token();
     loop {
-        let mut running = std::pin::pin!(AssertUnwindSafe(async { job.run(&worker).await }).catch_unwind());
-        let ended = match timeout(PROBATION, &mut running).await {
-            Ok(ended) => ended,
-            Err(_) => {
-                (worker.0.record.lock().crashed_at, pauses) = (None, AFTER_FAILURE);
-                running.await
-            }
-        };
+        let ended = AssertUnwindSafe(async { job.run(&worker).await }).catch_unwind().await;
         if worker.may_end() {
+            return worker.ended(ended);
+        }
+        let pause = worker.note_end(&ended);
+        if stop.run_until_cancelled(sleep(pause)).await.is_none() {
             return;
         }
-        let error = ended.map_or_else(
-            |panic| format!("panicked: {}", message(&*panic)),
-            |()| "ended unexpectedly".to_owned(),
-        );
-        tracing::error!(
-            worker = worker.name(),
-            error,
-            "a background worker has failed, and is started again"
-        );
-        worker.record_error(error);
-        worker.0.record.lock().crashed_at.get_or_insert_with(wire::clock::wall);
-        sleep(pauses.advance()).await;
+    }
+}
+
+/// Does for a thread what [`supervise`] does for a task. Unparking the thread ends its pause.
+pub(super) fn supervise_thread(mut run: impl FnMut(&Worker), worker: &Worker) {
+    loop {
+        let ended = catch_unwind(AssertUnwindSafe(|| run(worker)));
+        if !worker.may_end() {
+            std::thread::park_timeout(worker.note_end(&ended));
+        }
+        if worker.may_end() {
+            return worker.ended(ended);
+        }
     }
 }
 
 impl Worker {
+    /// Runs a part of this worker that has a task of its own, and starts it again whenever it panics. The worker is then listed as
+    /// failed, while its other parts go on.
+    pub async fn retry_panics<F: Future>(&self, mut start: impl FnMut() -> F) -> F::Output {
+        loop {
+            let pause = match AssertUnwindSafe(start()).catch_unwind().await {
+                Ok(output) => return output,
+                Err(panic) => self.note_crash(describe_panic(&*panic)),
+            };
+            sleep(pause).await;
+        }
+    }
+
+    /// Reports a panic or an unexpected end of something that will be started again. Returns the pause before that.
+    pub fn note_crash(&self, error: impl Display) -> Duration {
+        tracing::error!(worker = self.name(), %error, "a background worker has failed, and is started again");
+        self.record_error(error);
+        self.0.record.lock().add_crash()
+    }
+
+    /// Does the same for a whole job. One that has called [`Worker::fail`] has already said why it has ended.
+    fn note_end(&self, ended: &std::thread::Result<()>) -> Duration {
+        let has_failed = self.status().state == WorkerState::Failed;
+        self.set_running();
+        match ended {
+            Err(panic) => self.note_crash(describe_panic(&**panic)),
+            Ok(()) if has_failed => self.0.record.lock().add_crash(),
+            Ok(()) => self.note_crash(ENDED_UNEXPECTEDLY),
+        }
+    }
+
     /// This round has failed. Only the first of several failures in a row is logged.
     pub fn retry(&self, error: impl Display) {
         self.note_failure(&format!("{error:#}"));

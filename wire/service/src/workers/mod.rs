@@ -1,12 +1,14 @@
 //! Background workers: services that run as long as their daemon, such as retention. `holdfast status --workers` lists
 //! them.
 //!
-//! A worker that panics, or ends although nobody has stopped it, is logged and listed as failed. One that was
-//! started with [`Workers::keep_running`] is also started again.
+//! A worker that panics, or ends although nobody has stopped it, is logged and listed as failed. A job, such as one of
+//! [`Workers::keep_running`], is then started again, and so is a thread. Any other worker is dead, and the daemon restarts
+//! for it ([`Workers::restart_for_dead_workers`]).
 //!
 //! Whoever starts a worker keeps its [`Task`] or [`Thread`] and stops it when its turn comes, since others may depend on
 //! it until then.
 
+mod daemon_restart;
 mod jobs;
 #[cfg(test)]
 mod tests;
@@ -24,12 +26,17 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use daemon_restart::DaemonRestart;
+
+const ENDED_UNEXPECTEDLY: &str = "ended unexpectedly";
+
 /// The workers of a daemon. Clones share the list.
 #[derive(Clone, Debug, Default)]
 pub struct Workers {
     /// Cancelled when the daemon shuts down. From then on every worker may end.
     shutdown: CancellationToken,
     all: Arc<Mutex<Vec<Worker>>>,
+    restart: Arc<DaemonRestart>,
 }
 
 /// An entry of the list, in which a worker reports what it is doing. The default is an entry that isn't listed.
@@ -42,12 +49,13 @@ struct Inner {
     shutdown: CancellationToken,
     status: Mutex<Status>,
     record: Mutex<jobs::Record>,
+    restart: Arc<DaemonRestart>,
 }
 
 impl Workers {
     /// `shutdown` is cancelled when the daemon shuts down.
     pub fn new(shutdown: CancellationToken) -> Self {
-        Self { shutdown, all: Arc::default() }
+        Self { shutdown, ..Self::default() }
     }
 
     /// Cancelled when the daemon shuts down.
@@ -95,17 +103,17 @@ impl Workers {
         worker.start(Box::pin(run(worker.clone())), self.shutdown.clone());
     }
 
-    /// Starts a thread. `stop` makes `run` return.
+    /// Starts a thread. `stop` makes `run` return. If it panics or returns before that, it is called again.
     pub fn spawn_thread(
         &self,
         name: &str,
-        run: impl FnOnce(&Worker) + Send + 'static,
+        run: impl FnMut(&Worker) + Send + 'static,
         stop: impl Fn() + Send + Sync + 'static,
     ) -> io::Result<Thread> {
         let worker = self.add(name);
         let running = worker.clone();
         let thread = std::thread::Builder::new().name(name.to_owned());
-        let thread = thread.spawn(move || running.run_blocking(|| run(&running)))?;
+        let thread = thread.spawn(move || jobs::supervise_thread(run, &running))?;
         Ok(Thread { worker, stop: Box::new(stop), thread: Some(thread) })
     }
 
@@ -114,9 +122,13 @@ impl Workers {
         let status = Status { name: name.into(), since_us: wire::clock::wall(), ..Status::default() };
         let mut all = self.all.lock();
         all.retain(|other| other.status().name != status.name);
-        let (stop, shutdown) = (CancellationToken::new(), self.shutdown.clone());
-        let worker =
-            Worker(Arc::new(Inner { stop, shutdown, status: Mutex::new(status), record: Mutex::default() }));
+        let worker = Worker(Arc::new(Inner {
+            stop: CancellationToken::new(),
+            shutdown: self.shutdown.clone(),
+            status: Mutex::new(status),
+            record: Mutex::default(),
+            restart: self.restart.clone(),
+        }));
         all.push(worker.clone());
         worker
     }
@@ -182,10 +194,10 @@ impl Worker {
     fn ended(&self, ended: std::thread::Result<()>) {
         let has_failed = self.status().state == WorkerState::Failed;
         match ended {
-            Err(panic) => self.fail(format!("panicked: {}", message(&*panic))),
-            Ok(()) if has_failed => {}
+            Err(panic) => self.die(describe_panic(&*panic)),
+            Ok(()) if has_failed => self.ask_for_daemon_restart(),
             Ok(()) if self.may_end() => self.set_state(WorkerState::Stopped, None),
-            Ok(()) => self.fail("ended unexpectedly"),
+            Ok(()) => self.die(ENDED_UNEXPECTEDLY),
         }
     }
 
@@ -202,9 +214,10 @@ impl Worker {
     }
 }
 
-fn message(panic: &(dyn Any + Send)) -> &str {
+fn describe_panic(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
+    let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
+    format!("panicked: {}", text.unwrap_or("no message"))
 }
 
 /// A worker that is a task. Dropping this stops it, without waiting until it has ended.
@@ -247,6 +260,7 @@ impl Drop for Thread {
         self.worker.0.stop.cancel();
         (self.stop)();
         if let Some(thread) = self.thread.take() {
+            thread.thread().unpark(); // it may be pausing after a panic
             let _ = thread.join(); // panics are already reported
         }
     }

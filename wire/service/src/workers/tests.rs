@@ -72,3 +72,33 @@ async fn a_finished_job_has_not_failed() {
     workers.spawn_job("cluster creation", |_| async {}).ended().await;
     assert_eq!(workers.list()[0].state, WorkerState::Stopped);
 }
+
+#[test]
+fn a_thread_that_panics_is_started_again_and_listed_as_failed() {
+    let workers = Workers::default();
+    let (starts, started) = mpsc::channel();
+    let run = move |_: &Worker| {
+        starts.send(()).unwrap();
+        panic!("no disk");
+    };
+    let _thread = workers.spawn_thread("retention", run, || {}).unwrap();
+    assert_eq!(started.iter().take(3).count(), 3);
+    let expected = ("retention".to_owned(), WorkerState::Failed, Some("panicked: no disk".to_owned()));
+    assert_eq!(listed(&workers), [expected]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_part_that_panics_is_started_again_and_counts_against_its_worker() {
+    let workers = Workers::default();
+    let mut attempts = 1..;
+    let part = || {
+        let attempt = attempts.next().unwrap();
+        async move {
+            assert!(attempt > 2, "too early");
+            attempt
+        }
+    };
+    assert_eq!(workers.add("forwarding").retry_panics(part).await, 3);
+    let expected = ("forwarding".to_owned(), WorkerState::Failed, Some("panicked: too early".to_owned()));
+    assert_eq!(listed(&workers), [expected]);
+}

@@ -51,8 +51,9 @@ pub fn watch(archive: &Archive, owner: ArchiveOwner, workers: &Workers) -> Resul
     if !archive.disks().is_multi_disk() {
         return Ok(None);
     }
-    let (watched, stopped) = (archive.clone(), archive.clone());
-    let run = move |worker: &Worker| DiskChecks::new(watched, owner).run(worker);
+    let mut checks = DiskChecks::new(archive.clone(), owner);
+    let stopped = archive.clone();
+    let run = move |worker: &Worker| checks.run(worker);
     let spawned = workers.spawn_thread("disks", run, move || stopped.disks().end());
     spawned.map(Some).map_err(ArchiveError::io("start the disk monitor of archive", archive.dir()))
 }

@@ -271,6 +271,11 @@ impl VirtualServer {
         streams(cameras).any(|(_, stream)| !self.recordings.contains_key(&stream.id))
     }
 
+    /// The streams whose recorder's thread has panicked. This run can't record them any more.
+    pub fn crashed_streams(&self) -> impl Iterator<Item = &StreamId> {
+        self.recordings.iter().filter(|(_, recording)| recording.has_crashed()).map(|(stream, _)| stream)
+    }
+
     /// Stops recording. Everything recorded is committed when this returns.
     pub async fn stop(self) {
         for recording in self.recordings.values() {

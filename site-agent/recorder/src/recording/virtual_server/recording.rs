@@ -15,6 +15,8 @@ pub(super) struct Recording {
     stop_reason: Arc<OnceLock<StopReason>>,
     detections: JoinHandle<()>,
     recorder: std::thread::JoinHandle<RecorderState>,
+    /// Set when the recorder's thread returns, which it doesn't if it panics.
+    has_returned: Arc<OnceLock<()>>,
 }
 
 impl Recording {
@@ -26,9 +28,16 @@ impl Recording {
         let stop_reason = Arc::<OnceLock<StopReason>>::default();
         let reason = stop_reason.clone();
         let context = recorder.context().clone();
+        let has_returned = Arc::<OnceLock<()>>::default();
+        let returned = has_returned.clone();
+        let run = move || {
+            let state = recorder.run(events, || reason.get().copied().unwrap_or_default());
+            returned.get_or_init(|| ());
+            state
+        };
         let thread = std::thread::Builder::new()
             .name(format!("rec-{}", context.ledger.stream.camera()))
-            .spawn(move || recorder.run(events, || reason.get().copied().unwrap_or_default()))
+            .spawn(run)
             .map_err(|source| ArchiveError::Io {
                 what: "start recorder",
                 path: context.ledger.stream.as_str().into(),
@@ -36,7 +45,7 @@ impl Recording {
             })?;
         let detections =
             super::detections::start(context, session.options.subscribe(), session.cancel.clone());
-        Ok(Self { session, stop_reason, detections, recorder: thread })
+        Ok(Self { session, stop_reason, detections, recorder: thread, has_returned })
     }
 
     /// Stops it. Returns immediately; the recorder commits what is open in the background.
@@ -60,6 +69,10 @@ impl Recording {
     /// Ends the delay before the next connection attempt, if there is one.
     pub(super) fn connect_now(&self) {
         self.session.options.borrow().connect_now.notify_one();
+    }
+
+    pub(super) fn has_crashed(&self) -> bool {
+        self.recorder.is_finished() && self.has_returned.get().is_none()
     }
 
     pub(super) fn is_stopping(&self) -> bool {

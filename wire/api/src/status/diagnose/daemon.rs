@@ -113,8 +113,11 @@ pub(super) fn certificate(certificate: &CertificateStatus) -> Option<Problem> {
 
 pub(super) fn worker(worker: &Worker) -> Option<Problem> {
     (worker.state == WorkerState::Failed).then(|| {
-        let sequel =
-            if worker.waiting_for.is_some() { ", and is being tried again" } else { ": restart the daemon" };
+        let sequel = match worker.waiting_for.as_deref() {
+            Some(Worker::DAEMON_RESTART) => ", and the daemon is going to restart",
+            Some(_) => ", and is being tried again",
+            None => ": restart the daemon",
+        };
         let what = format!("background worker `{}` has failed{sequel}", worker.name);
         let error = worker.last_error.as_ref().map_or("", |error| &error.message);
         Problem::new(Kind::WorkerFailed, &worker.name, what, error).since(worker.since_us)
