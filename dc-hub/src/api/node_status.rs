@@ -144,7 +144,9 @@ impl NodeStatus {
                     let known = known.clone().excused(doubted.contains(camera.site()));
                     (camera.to_string(), self.quorum.describe_protection(&state, camera, &known))
                 })
+                .chain(self.quorum.cameras_without_possible_standby(&state))
                 .collect(),
+            protected_cameras: None,
             standby_flaws: (at_standbys.iter().filter(|(_, found)| !found.flaws.is_empty()))
                 .map(|(camera, found)| (camera.clone(), found.flaws.clone()))
                 .collect(),

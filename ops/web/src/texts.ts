@@ -423,6 +423,8 @@ export const t = {
       (n ? `${count(n, 'thing needs', 'things need')} attention.` : 'Nothing needs attention.') +
       (unrecorded ? ` ${count(unrecorded, 'camera is', 'cameras are')} not being recorded.` : ''),
     sorted: 'The most urgent come first.',
+    protected: (n: number, all: number) =>
+      `${number(n)} of ${count(all, 'camera')} ${n === 1 || all === 1 ? 'is' : 'are'} protected by a standby or a partner.`,
     allWell: 'A problem appears here within seconds, with what to do about it.',
     /** Other kinds are shown with the server's summary. */
     titles: {

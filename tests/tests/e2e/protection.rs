@@ -1,13 +1,14 @@
 //! A camera counts as protected only once a probe has shown that its standby can record it. The log explains why a camera
 //! isn't recorded.
 
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::account::stop_and_verify_merged;
 use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
-use serde_json::Value;
-use testbed::rig::{CameraPlan, Settings, wait_until};
+use serde_json::{Value, json};
+use testbed::rig::{CameraPlan, Settings, eventually, programs, wait_until};
 
 /// A camera's reported state must be correct within this time.
 const KNOWN_WITHIN: Duration = Duration::from_secs(10);
@@ -85,6 +86,43 @@ fn a_camera_is_protected_only_if_its_standby_can_record_it() {
         scene.await_protected(0)?;
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 3.0)?;
         stop_and_verify_merged(scene).map(drop)
+    });
+}
+
+#[test]
+fn a_camera_that_the_hub_no_longer_reaches_is_a_problem_while_its_site_records_it() {
+    play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
+        scene.start()?;
+        scene.await_protected(0)?;
+        let hub = &scene.rig.hubs[0];
+        let await_well = || {
+            eventually("all is well", PATIENCE, || {
+                let mut command = Command::new(programs::sibling_binary("holdfast")?);
+                command.args(["status", "--at", &hub.url(), "--token-file"]).arg(hub.token_file());
+                let printed = String::from_utf8(command.output()?.stdout)?;
+                ensure!(printed.contains("\nall is well; 1 of 1 camera is protected\n"), "{printed}");
+                Ok(())
+            })
+        };
+        await_well()?;
+        let list = hub.get("/problems")?;
+        ensure!(list["protected_cameras"] == json!({ "protected": 1, "total": 1 }), "{list:#}");
+
+        scene.rig.sites[0].cable.block_cameras()?;
+        await_description(scene, "till-1", "NOT protected: the camera does not answer")?;
+        let early = hub.get("/status")?;
+        ensure!(early["problems"] == json!([]), "a VPN that reconnects is no problem: {early:#}");
+        ensure!(early["protected_cameras"] == json!({ "protected": 0, "total": 1 }), "{early:#}");
+        eventually("the camera is a problem", 2 * PATIENCE, || {
+            let problems = hub.get("/status")?["problems"].take();
+            let is_named = problems[0]["kind"] == "standby_fails" && problems[0]["camera"] == "till-1";
+            ensure!(is_named && problems[1].is_null(), "{problems:#}");
+            Ok(())
+        })?;
+
+        scene.rig.sites[0].cable.heal()?;
+        await_well()?;
+        scene.rig.stop()
     });
 }
 

@@ -19,6 +19,7 @@
 //! | `node_requests` | operators' requests about hub nodes |
 //! | `keeper_requests` | operators' requests to move a vault, and to drain or remove a node |
 //! | `standby_cameras` | whether cameras and their modules are protected, for display |
+//! | `lapses` | whether a camera has been unprotected for long enough to be a problem (pure) |
 //! | `plan` | where standbys would run if nodes were lost (pure) |
 //! | `http`, `views`, `site_record` | the HTTP API, and its answers, filled from the control log's types |
 //!
@@ -30,6 +31,7 @@ mod footage;
 mod history;
 pub mod http;
 mod keeper_requests;
+mod lapses;
 mod line_rate;
 mod node_requests;
 mod pairs;
@@ -228,7 +230,9 @@ impl Quorum {
 
     /// The cameras for which this node or a colocated host is the standby.
     pub fn own_standby_cameras(&self) -> StandbyProtection {
-        self.protection.borrow().clone()
+        // The standbys end together with the deciding core, which holds the sender.
+        let has_ended = self.protection.has_changed().is_err();
+        if has_ended { StandbyProtection::default() } else { self.protection.borrow().clone() }
     }
 
     /// The same of all nodes that are up.

@@ -1,8 +1,9 @@
 //! The protection of cameras and their modules, as the API shows it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use api::status::{StandbyCamera, StandbyModule};
+use api::status::{StandbyCamera, StandbyModule, UnprotectedCause};
 use decide::control::{CommandRefusal, ControlState, HostKind, IneligibleReason, SiteRecord};
 use decide::standby::admission::needs_standby;
 use decide::{CameraId, HostId, SiteId};
@@ -28,8 +29,7 @@ impl Quorum {
         if site.as_ref().and_then(|site| state.site(site)).is_some_and(has_no_place)
             && known.report().protected != Some(false)
         {
-            let description = "NOT protected: the site has no standby".to_owned();
-            return StandbyCamera { protected: Some(false), description, ..known.report() };
+            return without_standby(known.report());
         }
         let site = site.filter(|_| known.modules.is_none());
         let Some(site) = site else { return known.report() };
@@ -45,6 +45,20 @@ impl Quorum {
             |name| StandbyModule { name, protected: false, reason: reason.to_owned(), needs_attention: true };
         let modules = self.sites.module_names(&site, camera.local()).into_iter().map(module).collect();
         StandbyCamera { modules, ..known.report() }
+    }
+
+    /// The cameras of sites that need a standby while no host may be one, as when all nodes are being drained. Nobody probes these
+    /// cameras, so no node reports on them.
+    pub fn cameras_without_possible_standby(&self, state: &ControlState) -> BTreeMap<String, StandbyCamera> {
+        let has_none = |(name, site): &(&SiteId, &Arc<SiteRecord>)| {
+            needs_standby(site)
+                && site.present_or_next_standby().is_none()
+                && site.colocated_hosts.is_empty()
+                && state.backup_prober(name).is_none()
+        };
+        let known = without_standby(StandbyCamera { needs_attention: true, ..StandbyCamera::default() });
+        let cameras = state.sites().iter().filter(has_none).flat_map(|(_, site)| site.cameras.keys());
+        cameras.map(|camera| (camera.to_string(), known.clone())).collect()
     }
 
     /// By host. Empty for a site that has a next standby, or needs none.
@@ -90,5 +104,14 @@ impl Quorum {
     pub fn module_protection(&self, site: &SiteId) -> BTreeMap<String, Vec<StandbyModule>> {
         let cameras = self.site_protection(site).into_iter().filter(|(_, known)| !known.modules.is_empty());
         cameras.map(|(camera, known)| (camera.local().to_owned(), known.modules)).collect()
+    }
+}
+
+fn without_standby(camera: StandbyCamera) -> StandbyCamera {
+    StandbyCamera {
+        protected: Some(false),
+        description: "NOT protected: the site has no standby".to_owned(),
+        cause: Some(UnprotectedCause::NoStandby),
+        ..camera
     }
 }

@@ -23,6 +23,7 @@ use tokio::sync::{mpsc, watch};
 use super::colocated::ColocatedHosts;
 use super::footage::{self, FootageClaims};
 use super::history::DecisionHistory;
+use super::lapses::{Lapses, is_protection_expected};
 use super::proposals::Proposals;
 use super::registration::{LocalNode, Registration, home_host_id};
 use super::{QuorumPorts, SiteAuthorityView, StandbyProtection};
@@ -104,6 +105,7 @@ pub(super) async fn run(
         decisions,
         shown,
         shown_at: BootInstant(0),
+        lapses: Lapses::default(),
         cameras,
         looked_at_cameras: BootInstant(0),
         last_reported: None,
@@ -149,6 +151,7 @@ pub(super) async fn run(
             }
             Ok(()) = members.changed() => task.site_authority.set_members(members.borrow_and_update().clone()),
             _ = looks.tick() => {
+                service::failpoint::reached("quorum/tick");
                 task.check_disk(&log);
                 task.node.handle_connections(boot(), task.peers.connected());
                 task.update_cameras();
@@ -209,6 +212,7 @@ struct Task {
     decisions: Arc<DecisionHistory>,
     shown: watch::Sender<StandbyProtection>,
     shown_at: BootInstant,
+    lapses: Lapses,
     cameras: Arc<RecordingSnapshots>,
     looked_at_cameras: BootInstant,
     /// The site whose verdict was last repeated, and when.
@@ -387,6 +391,10 @@ impl Task {
             let mut protection = self.standby.as_ref().map(StandbyHost::protection).unwrap_or_default();
             protection
                 .extend(self.colocated_hosts.protection().map(|(camera, how)| (camera.clone(), how.clone())));
+            let recording = self.cameras.latest();
+            self.lapses.mark_lasting(now, &mut protection, |camera| {
+                is_protection_expected(&self.state, &recording, camera)
+            });
             self.shown.send_replace(Arc::new(protection));
         }
     }

@@ -1,10 +1,17 @@
 //! Whether the standby could record each camera of a site if the site's own recorder failed now.
 
+use std::time::Duration;
+
 use api::events::DetectorStatus;
-use api::status::{FrameLoss, StandbyCamera, StandbyModule, StreamFlaws};
+use api::status::{FrameLoss, StandbyCamera, StandbyModule, StreamFlaws, UnprotectedCause};
 use decide::standby::{StandbyReadiness, StreamTestOutcome, UnprotectedReason};
 use recorder::probe::StreamTestRecord;
 use recorder::recording::camera::CameraFailureKind;
+
+/// A camera may be silent for this long. That covers its first probe, and a VPN that reconnects.
+const SILENCE_GRACE: Duration = Duration::from_secs(20);
+/// A camera may be left out for this long, since the rates of a new site's cameras and line are guesses until they are measured.
+const CAPACITY_GRACE: Duration = Duration::from_secs(120);
 
 /// Whether a camera is protected by a standby.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -32,6 +39,9 @@ pub struct CameraProtection {
     /// The camera has failed to answer a node that is overloaded, which says nothing about the camera.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_overloaded: bool,
+    /// The camera has been unprotected for so long, while its site recorded it, that the reason won't pass by itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lasting: bool,
 }
 
 impl CameraProtection {
@@ -50,6 +60,7 @@ impl CameraProtection {
             failure: None,
             frame_loss: None,
             is_overloaded: false,
+            is_lasting: false,
         }
     }
 
@@ -76,6 +87,7 @@ impl CameraProtection {
                 StandbyReadiness::Unprotected(_) => Some(false),
             },
             description: self.description(),
+            cause: self.reason().filter(|_| !self.is_overloaded).map(cause),
             gateway: self.gateway.clone(),
             frame_loss: self.frame_loss,
             needs_attention: self.needs_attention(),
@@ -124,12 +136,36 @@ impl CameraProtection {
 
     /// Whether an operator has to fix something before the camera could be recorded.
     pub fn needs_attention(&self) -> bool {
-        let StandbyReadiness::Unprotected(why) = self.protection else { return false };
-        !self.is_overloaded
-            && !matches!(
-                why,
-                UnprotectedReason::NoAnswer | UnprotectedReason::NoUplink | UnprotectedReason::TooManyCameras
-            )
+        self.reason().is_some() && !self.is_overloaded && (self.is_lasting || self.grace_period().is_none())
+    }
+
+    /// For how long the camera may be unprotected before that needs attention. `None` unless its reason can pass by itself.
+    pub fn grace_period(&self) -> Option<Duration> {
+        match self.reason()? {
+            UnprotectedReason::NoAnswer => Some(SILENCE_GRACE),
+            UnprotectedReason::NoUplink | UnprotectedReason::TooManyCameras => Some(CAPACITY_GRACE),
+            _ => None,
+        }
+    }
+
+    fn reason(&self) -> Option<UnprotectedReason> {
+        match self.protection {
+            StandbyReadiness::Unprotected(why) => Some(why),
+            _ => None,
+        }
+    }
+}
+
+fn cause(reason: UnprotectedReason) -> UnprotectedCause {
+    match reason {
+        UnprotectedReason::NoAnswer => UnprotectedCause::NoAnswer,
+        UnprotectedReason::NoUplink => UnprotectedCause::NoUplink,
+        UnprotectedReason::TooManyCameras => UnprotectedCause::TooManyCameras,
+        UnprotectedReason::AddressNotAllowed => UnprotectedCause::AddressNotAllowed,
+        UnprotectedReason::LogInRefused => UnprotectedCause::LoginRefused,
+        UnprotectedReason::NoSuchStream => UnprotectedCause::NoSuchStream,
+        UnprotectedReason::NoStream => UnprotectedCause::NoStream,
+        UnprotectedReason::Unsupported => UnprotectedCause::Unsupported,
     }
 }
 

@@ -97,7 +97,7 @@ fn describe(status: &Status, view: &View<'_>) -> String {
     if problems.is_empty() {
         text += &match unfinished.and_then(rollout::progress) {
             Some(progress) => format!("no problems so far: {progress}"),
-            None => Tone::Good.paint("all is well", view.colours),
+            None => Tone::Good.paint("all is well", view.colours) + &protected_cameras(status),
         };
         text.push('\n');
     }
@@ -106,6 +106,14 @@ fn describe(status: &Status, view: &View<'_>) -> String {
         text += &format!("{} {problem}\n", Tone::Bad.paint("!", view.colours));
     }
     text
+}
+
+/// The end of a healthy status's last sentence. Empty unless it is of a hub that has cameras.
+fn protected_cameras(status: &Status) -> String {
+    let Status::Hub(hub) = status else { return String::new() };
+    let Some(count) = hub.protected_cameras.filter(|count| count.total > 0) else { return String::new() };
+    let verb = if count.protected == 1 || count.total == 1 { "is" } else { "are" };
+    format!("; {} of {} {verb} protected", count.protected, human::count(count.total, "camera"))
 }
 
 /// Empty if there are none.

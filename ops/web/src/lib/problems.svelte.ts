@@ -9,7 +9,7 @@ export type Problem = Schemas['StatusProblem'];
 
 /** What needs attention, the worst first. The frame refreshes it together with the sites. */
 class Problems {
-  value = $state.raw<{ problems: Problem[]; total: number }>();
+  value = $state.raw<Schemas['ProblemList']>();
   error = $state.raw<ApiError>();
   /** Problems with one cause count once. */
   readonly causes = $derived(causesOf(this.value?.problems ?? []));

@@ -71,7 +71,11 @@ pub(crate) async fn list_problems(
         problems.sort_by_cached_key(position);
         let total = problems.len();
         let (problems, next) = page.take(problems, position)?;
-        Ok(ProblemList { problems, total, next })
+        let protected_cameras = match &status {
+            Status::Hub(hub) => Some(hub.count_protected_cameras(filter.site.as_deref())),
+            Status::Site(_) => None,
+        };
+        Ok(ProblemList { problems, total, next, protected_cameras })
     })
     .await
 }

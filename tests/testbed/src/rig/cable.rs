@@ -250,6 +250,16 @@ impl Cable {
         ))
     }
 
+    /// Blocks the hub's connections to the site's cameras, like a VPN that is down. The site's own connections go on.
+    pub fn block_cameras(&self) -> anyhow::Result<()> {
+        let rule = format!("iifname wan tcp dport {} drop;", super::CAMERA_PORT);
+        self.nft(&format!(
+            "table inet wan {{\n\
+             chain through {{ type filter hook forward priority 0; {rule} }}\n\
+             chain in {{ type filter hook input priority 0; {rule} }}\n}}\n"
+        ))
+    }
+
     /// Removes all blocks.
     pub fn heal(&self) -> anyhow::Result<()> {
         self.nft("delete table inet wan\n")

@@ -17,7 +17,7 @@ use super::issuers::IssuerStatus;
 use super::nodes::HubNode;
 use super::problem::Problem;
 use super::process::{CertificateStatus, Worker};
-use super::recording::{SiteRecording, StandbyCamera};
+use super::recording::{ProtectedCameras, SiteRecording, StandbyCamera};
 use super::retention::DifferingRetention;
 use super::rollout::Rollout;
 use super::stopped_update::StoppedUpdate;
@@ -81,6 +81,9 @@ pub struct HubStatus {
     pub replicate: BTreeMap<String, BTreeMap<String, String>>,
     /// Cameras whose standby is up, by `SITE/CAMERA`.
     pub standby_cameras: BTreeMap<String, StandbyCamera>,
+    /// Counts all sites that the caller may see, also in a brief status. Null in the answers of 0.5.0 and earlier.
+    #[serde(default)]
+    pub protected_cameras: Option<ProtectedCameras>,
     /// What looks for events in the cameras that a standby records, by `SITE/CAMERA`.
     #[serde(default)]
     pub standby_detectors: BTreeMap<String, Vec<DetectorStatus>>,

@@ -85,13 +85,14 @@ pub enum Status {
 }
 
 impl Status {
-    /// Derives the problems and the counts of versions from the other members.
+    /// Derives the problems and the counts of versions and protected cameras from the other members.
     #[must_use]
     pub fn diagnosed(mut self, now: UnixMicros) -> Self {
         match &mut self {
             Self::Hub(hub) => {
                 hub.add_absent_sites();
                 hub.versions = hub.count_versions();
+                hub.protected_cameras = Some(hub.count_protected_cameras(None));
                 let mut problems = diagnose::hub(hub, now);
                 diagnose::add_reported(&mut problems, &hub.sites, now);
                 diagnose::link_causes(&mut problems, &hub.recording, &hub.sites);

@@ -16,6 +16,9 @@ pub struct ProblemList {
     pub total: usize,
     /// The `cursor` of the next page.
     pub next: Option<String>,
+    /// Counts the cameras of the sites that were asked about. Only a hub says it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protected_cameras: Option<super::ProtectedCameras>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -108,6 +108,10 @@ pub struct StandbyCamera {
     /// Null if that can't be known.
     pub protected: Option<bool>,
     pub description: String,
+    /// Why it isn't protected. Absent unless `protected` is false, and in the answers of 0.5.0 and earlier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<UnprotectedCause>,
+    /// It stays unprotected until somebody removes the cause.
     pub needs_attention: bool,
     /// The gateway through which the standby reaches the camera; null for a direct route.
     pub gateway: Option<String>,
@@ -125,6 +129,35 @@ pub struct StandbyCamera {
     /// The camera's modules, including the built-in `motion`.
     #[serde(default)]
     pub modules: Vec<StandbyModule>,
+}
+
+/// Why a standby could not record a camera.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum UnprotectedCause {
+    NoStandby,
+    /// The camera doesn't answer the standby's host.
+    NoAnswer,
+    /// The site's line has no room for it.
+    NoUplink,
+    TooManyCameras,
+    AddressNotAllowed,
+    LoginRefused,
+    NoSuchStream,
+    NoStream,
+    Unsupported,
+    /// One that a later release knows.
+    #[serde(other)]
+    Other,
+}
+
+/// How many cameras would still be recorded if their site's recorder failed now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ProtectedCameras {
+    /// Those that a standby could record, or that a partner records.
+    pub protected: usize,
+    /// All cameras, including those of sites whose tier is `none`.
+    pub total: usize,
 }
 
 /// Whether a module would go on at the standby that records its camera.

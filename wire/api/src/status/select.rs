@@ -1,9 +1,10 @@
 //! Which sites the status of a hub shows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::hub::{HubStatus, OmittedSites, SiteLink};
 use super::problem::ProblemKind;
+use super::recording::ProtectedCameras;
 
 /// A brief status of a hub with more sites lists only those with problems.
 const SITES_LISTED_MAX: usize = 40;
@@ -23,9 +24,28 @@ impl HubStatus {
         }
     }
 
+    /// Counts the cameras of the listed sites, or of `only` one of them.
+    pub fn count_protected_cameras(&self, only: Option<&str>) -> ProtectedCameras {
+        let mut count = ProtectedCameras::default();
+        let pairs = BTreeMap::from_iter(self.pairs.iter().map(|pair| (&pair.site, pair)));
+        for (name, site) in self.recording.iter().filter(|(name, _)| only.is_none_or(|only| only == *name)) {
+            let paired = pairs.get(name).map_or(&[][..], |pair| &pair.cameras);
+            for camera in &site.cameras {
+                let at_standby = self.standby_cameras.get(&format!("{name}/{}", camera.id));
+                let has_standby = at_standby.is_some_and(|known| known.protected == Some(true));
+                let has_partner =
+                    paired.iter().any(|one| one.id == camera.id && one.at_partner == Some(true));
+                count.protected += usize::from(has_standby || has_partner);
+                count.total += 1;
+            }
+        }
+        count
+    }
+
     /// Removes everything that a caller with rights at only some sites may not see.
     pub fn restrict(&mut self, is_visible: &dyn Fn(&str) -> bool) {
         self.retain_sites(is_visible);
+        self.protected_cameras = Some(self.count_protected_cameras(None));
         self.rollout.restrict(is_visible);
         (self.vault, self.holds, self.control_log.trouble) = (None, None, None);
         self.workers.clear();
@@ -79,7 +99,8 @@ impl HubStatus {
             single_copy: _,
             nodes_over_tcp: _,
             omitted: _,
-            rollout: _, // restricted and shortened by rules of its own
+            protected_cameras: _, // counted again for a restricted status
+            rollout: _,           // restricted and shortened by rules of its own
             issuers: _,
             differing_retention: _,
             copied_retention: _,

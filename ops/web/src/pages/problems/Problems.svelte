@@ -31,6 +31,9 @@
     {#snippet children(list)}
       <Head title={t.problems.headline(problems.causes.length, unrecorded)}>
         <p>
+          {#if !list.total && list.protected_cameras?.total}
+            {t.problems.protected(list.protected_cameras.protected, list.protected_cameras.total)}
+          {/if}
           {list.total ? t.problems.sorted : t.problems.allWell}
           {#if list.total > list.problems.length}{t.common.notListed(list.total - list.problems.length)}{/if}
         </p>
