@@ -19,7 +19,7 @@ struct Leads<'a> {
     budgets: BTreeMap<&'a str, &'a Problem>,
 }
 
-/// Sets `part_of`.
+/// Sets `part_of`, unless a problem's diagnosis has found its cause already.
 pub(crate) fn link_causes(
     problems: &mut [Problem],
     recording: &BTreeMap<String, SiteRecording>,
@@ -28,7 +28,7 @@ pub(crate) fn link_causes(
     let leads = Leads::of(problems, recording);
     let ids = Vec::from_iter(problems.iter().map(|one| leads.lead(one, links).map(|lead| lead.id.clone())));
     for (problem, id) in problems.iter_mut().zip(ids) {
-        problem.part_of = id;
+        problem.part_of = problem.part_of.take().or(id);
     }
 }
 

@@ -4,6 +4,7 @@ mod alerting;
 mod approvals;
 mod cases;
 mod causes;
+mod clocks;
 mod daemon;
 mod deletions;
 mod detectors;
@@ -84,6 +85,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         }
         problems.extend(of_link);
     }
+    clocks::name_only_node(hub, &mut problems);
     if hub.store.as_ref().is_some_and(|store| store.state.is_in_use()) {
         problems.iter_mut().for_each(store::reassess);
     }
