@@ -80,19 +80,8 @@ pub(crate) fn spawn(input_options: &[&str], skip_90k: i64, cpu_seconds_max: u64)
         command.args(["-ss", &format!("{:.4}", (skip_90k - 90).max(0) as f64 / f64::from(VIDEO_TIMESCALE))]);
     }
     command
-        .args(["-filter_threads", "1", "-vf", "scale='min(1280,iw)':-2", "-pix_fmt", "yuv420p"])
-        .args([
-            "-c:v",
-            "libx264",
-            "-preset",
-            "ultrafast",
-            "-tune",
-            "zerolatency",
-            "-threads",
-            "1",
-            "-g",
-            "25",
-        ])
+        .args(["-vf", "scale='min(1280,iw)':-2", "-pix_fmt", "yuv420p"])
+        .args(["-c:v", "libx264", "-preset", "ultrafast", "-tune", "zerolatency", "-g", "25"])
         .args(["-fps_mode", "passthrough", "-enc_time_base", "1:90000", "-level", "3.1"])
         .args(["-movflags", "empty_moov+default_base_moof", "-frag_duration", "100000"])
         .args(["-flush_packets", "1", "-f", "mp4", "pipe:1"])

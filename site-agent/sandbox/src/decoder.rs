@@ -15,6 +15,9 @@ use crate::child;
 use crate::files::{FileRules, PATH};
 
 const MEMORY_BYTES_MAX: u64 = 2 << 30;
+/// Libraries that `ffmpeg` loads would reserve memory for each core or thread, which counts towards the limit.
+const FRUGAL_LIBRARIES: [(&str, &str); 3] =
+    [("OPENBLAS_NUM_THREADS", "1"), ("OMP_NUM_THREADS", "1"), ("MALLOC_ARENA_MAX", "1")];
 
 /// What a decoder can do here although it shouldn't, and why. Starts a process to find out.
 #[allow(unsafe_code)]
@@ -33,15 +36,19 @@ pub fn decoder_gaps() -> Option<String> {
 }
 
 /// A command that reads MP4 from its standard input, unless `input_options` name another format. The caller adds the options of the output.
+///
+/// Decoder, filters and encoder get one thread each. With one for each core, a large server would exceed the limit on memory.
 pub fn ffmpeg_command(input_options: &[&str], cpu_seconds_max: u64) -> io::Result<Command> {
     let mut command = Command::new("ffmpeg");
     command
-        .args(["-v", "error", "-nostdin", "-protocol_whitelist", "pipe", "-threads", "1"])
-        .args(["-f", "mov"])
+        .args(["-v", "error", "-nostdin", "-protocol_whitelist", "pipe"])
+        .args(["-filter_threads", "1", "-filter_complex_threads", "1"])
+        .args(["-threads", "1", "-f", "mov"])
         .args(input_options)
-        .args(["-i", "pipe:0"])
+        .args(["-i", "pipe:0", "-threads", "1"])
         .env_clear()
         .env("PATH", PATH)
+        .envs(FRUGAL_LIBRARIES)
         .current_dir("/")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

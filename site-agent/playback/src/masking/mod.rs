@@ -44,19 +44,8 @@ impl Painter<'_> {
         let filters =
             format!("scale={}:{},format=yuv420p,showinfo=checksum=0", self.canvas.width, self.canvas.height);
         sandbox::ffmpeg_command(transcoder::decoder_options(pictures), PIECE_CPU_SECONDS_MAX)?
-            .args([
-                "-v",
-                "info",
-                "-nostats",
-                "-copyts",
-                "-filter_threads",
-                "1",
-                "-vf",
-                &filters,
-                "-fps_mode",
-                "passthrough",
-            ])
-            .args(["-threads", "1", "-f", "rawvideo", "pipe:1"])
+            .args(["-v", "info", "-nostats", "-copyts", "-vf", &filters, "-fps_mode", "passthrough"])
+            .args(["-f", "rawvideo", "pipe:1"])
             .spawn()
     }
 

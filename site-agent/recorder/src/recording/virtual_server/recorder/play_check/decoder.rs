@@ -14,6 +14,13 @@ const CPU_SECONDS_MAX: u64 = 20;
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
 const STRICT: &[&str] = &["-xerror"];
 const SHOW_ALL: &[&str] = &["-flags2", "+showall"];
+/// What ffmpeg says if it lacks a decoder, an option or threads, which tells nothing about the recording.
+const FAULTS_OF_MACHINE: [&str; 4] = [
+    "not found for input stream",
+    "no decoder found",
+    "Unrecognized option",
+    "Resource temporarily unavailable",
+];
 
 /// A segment's header, and one of its fragments that begins with a keyframe.
 pub(super) struct Piece {
@@ -75,9 +82,8 @@ impl Piece {
         let run = async { tokio::join!(write, text(progress), text(errors), child.wait()) };
         let ((), progress, errors, status) = tokio::time::timeout(PATIENCE, run).await?;
         let (status, said) = (status?, errors.lines().next().map(without_address).unwrap_or_default());
-        let lacks_decoder =
-            errors.contains("not found for input stream") || errors.contains("no decoder found");
-        if lacks_decoder || status.code().is_none_or(|code| code == 126 || code == 127) {
+        let is_of_machine = FAULTS_OF_MACHINE.iter().any(|fault| errors.contains(fault));
+        if is_of_machine || status.code().is_none_or(|code| code == 126 || code == 127) {
             return Err(io::Error::other(format!("{status}: {said}")));
         }
         let count = |line: &str| line.strip_prefix("frame=")?.trim().parse::<usize>().ok();
