@@ -136,6 +136,9 @@ impl Vault {
         if !matches!(assembled, Ok(Assembled::Complete(_))) {
             let _ = disk_calls::remove_file(&path); // what is left in the folder goes at the next start
         }
+        if assembled.as_ref().is_err_and(VaultError::is_out_of_space) {
+            self.archive().disks().of_path(&path).disk_space().note_refusal(segment.bytes);
+        }
         assembled
     }
 

@@ -58,7 +58,7 @@ impl VaultError {
     pub fn is_out_of_space(&self) -> bool {
         match self {
             Self::Archive(error) => error.is_out_of_space(),
-            Self::Journal(error) => matches!(error, JournalError::Full(_)),
+            Self::Journal(error) => matches!(error, JournalError::Full(_) | JournalError::Refused(_)),
         }
     }
 }
@@ -400,6 +400,11 @@ impl Vault {
         loop {
             match self.journal.enqueue(part.clone(), is_live).await {
                 Err(JournalError::Full(_)) => self.wait_for_space().await,
+                Err(JournalError::Refused(_)) => {
+                    let archive = self.archive.clone();
+                    let _ = tokio::task::spawn_blocking(move || archive.disk_space().note_refusal(0)).await; // it is tried again
+                    self.wait_for_space().await;
+                }
                 done => return Ok(done?),
             }
         }

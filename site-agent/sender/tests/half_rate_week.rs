@@ -131,6 +131,7 @@ impl Site {
                 disks: [(0, DiskFreeSpace { free_bytes: self.free_bytes(), making_room: self.making_room })]
                     .into(),
                 inodes: BTreeMap::new(),
+                refused: BTreeMap::new(),
                 on_disk: BTreeMap::new(),
                 kept: BTreeMap::new(),
             };

@@ -34,6 +34,11 @@ pub enum JournalError {
     /// The disk is full. Later parts can be written once there is room.
     #[error("the disk of the segment journal {0} is full: free some space; writing resumes automatically")]
     Full(PathBuf),
+    /// Like [`Self::Full`], but the disk reports enough free space.
+    #[error(
+        "the disk of the segment journal {0} refuses writes: check its quota; writing resumes automatically"
+    )]
+    Refused(PathBuf),
     /// A write failed earlier. The journal accepts nothing more.
     #[error("the segment journal stopped after a failed write: {0}; restart the hub to recover")]
     Poisoned(String),

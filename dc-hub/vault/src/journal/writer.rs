@@ -147,10 +147,12 @@ impl Writer {
                 Err(JournalError::Full(self.inner.dir.clone()))
             }
             // The disk may fill up between this check and the write.
-            None => self.write(&group, small_disk_max).map_err(|error| self.unless_full(error)),
+            None => {
+                self.write(&group, small_disk_max).map_err(|error| self.unless_full(error, bytes(&group)))
+            }
         };
         if let Err(error) = &written
-            && !matches!(error, JournalError::Full(_))
+            && !matches!(error, JournalError::Full(_) | JournalError::Refused(_))
         {
             self.inner.poison(error);
         }
@@ -160,12 +162,15 @@ impl Writer {
     }
 
     /// If the disk is full, nothing of the group counts as written, and the next group goes into a new file.
-    fn unless_full(&mut self, error: JournalError) -> JournalError {
+    fn unless_full(&mut self, error: JournalError, bytes: u64) -> JournalError {
         if !error.is_out_of_space() {
             return error;
         }
         self.ended = true;
-        JournalError::Full(self.inner.dir.clone())
+        match self.room.admits(bytes, SpaceReservation::Media) {
+            true => JournalError::Refused(self.inner.dir.clone()),
+            false => JournalError::Full(self.inner.dir.clone()),
+        }
     }
 
     fn write(&mut self, group: &[Job], small_disk_max: u64) -> Result<(), JournalError> {

@@ -32,6 +32,7 @@ mod prunable;
 mod pruning;
 #[cfg(test)]
 mod pruning_tests;
+mod refused;
 mod status;
 mod survey;
 #[cfg(test)]
@@ -211,7 +212,8 @@ impl RetentionWorker {
                     false
                 }
             };
-            room.answer(archive.disks().admit(0));
+            let has_hope = archive.disks().in_use().iter().any(|disk| !disk.disk_space().is_hopeless());
+            room.answer(has_hope && archive.disks().admit(0));
             if !again || room.is_stopping() {
                 break;
             }
@@ -299,10 +301,11 @@ impl RetentionWorker {
         let is_vault = matches!(self.settings.writer, TombstoneDestination::Vault(_));
         let context = ExpiryContext { archive: &self.archive, rules: &self.rules, now: *now, is_vault };
         let expired_hours = if held_now.unknown.is_none() { self.events.step(&context) } else { Ok(0) };
+        let marks = self.rules.marks;
         let mut planned_free = free.clone();
         if evicts {
             let cache = eviction::CacheState::of(&self.archive, free.values().sum());
-            let inputs = eviction::inputs(self.rules.marks, free, cache);
+            let inputs = eviction::inputs(marks, free, cache);
             (self.rules, planned_free) = (inputs.rules, inputs.free);
         }
         let own = self.settings.writer.origin();
@@ -328,10 +331,22 @@ impl RetentionWorker {
             now: now.trusted,
             disks: planned_free.iter().map(|(disk, free)| (*disk, self.room_on(*disk, *free))).collect(),
             inodes: free.keys().filter_map(|disk| Some((*disk, self.inodes_on(*disk)?))).collect(),
+            refused: refused::wanted(&self.archive, &segments, on_disk.values().sum(), marks),
             kept: kept_of(&on_disk, &in_force, kept.as_ref()),
             on_disk,
         };
         let plan = plan::plan(rules, &state, segments, STEP);
+        let for_refusals = refused::planned(&state.refused, &plan);
+        let is_hopeless = |disk: &DiskNumber| {
+            self.archive.disks().get(*disk).is_some_and(|disk| disk.disk_space().is_hopeless())
+        };
+        let is_full = |disk: &DiskNumber| {
+            plan.stuck.contains(disk)
+                && (!evicts || !plan.out_of_inodes.is_empty() || eviction::has_stopped_sites(&self.archive))
+        };
+        // Recording continues as long as one disk has space.
+        let stuck = self.too_full_to_delete || free.keys().all(|disk| is_hopeless(disk) || is_full(disk));
+        let is_refused = free.keys().all(is_hopeless);
         (self.making_room, self.freeing_inodes) = (plan.making_room, plan.freeing_inodes);
         let has_all_disks = self.archive.disks().all().iter().all(|disk| free.contains_key(&disk.number()));
         let is_all_surveyed = has_all_disks && in_force.is_empty() && !self.archive.is_index_lost();
@@ -344,12 +359,8 @@ impl RetentionWorker {
                 .iter()
                 .map(|disk| disk.disk_space().ballast_bytes())
                 .sum(),
-            // Recording continues as long as one disk has space.
-            stuck: self.too_full_to_delete
-                || free.keys().all(|disk| plan.stuck.contains(disk))
-                    && (!evicts
-                        || !plan.out_of_inodes.is_empty()
-                        || eviction::has_stopped_sites(&self.archive)),
+            stuck,
+            is_refused,
             out_of_inodes: !plan.out_of_inodes.is_empty(),
             holds: in_force.len(),
             oldest: is_all_surveyed.then(|| self.survey.oldest().unwrap_or(now.wall)),
@@ -370,6 +381,7 @@ impl RetentionWorker {
             }
         };
         self.archive.delete_freed_files(STEP)?;
+        refused::note_deleted(&self.archive, &for_refusals);
         // What expires in the store frees any number of files at once.
         let freed = if evicts { freed + deleted } else { freed };
         if freed > 0 { Ok(freed) } else { expired_hours }

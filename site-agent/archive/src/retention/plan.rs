@@ -18,6 +18,7 @@ use wire::{LedgerId, OriginKind, SegmentNumber, Seq, SiteId, StreamPolicies, Uni
 
 use super::prunable::PruningRules;
 use crate::store::DiskNumber;
+pub use crate::store::refusals::RoomWanted;
 
 /// A camera, in an archive that may contain cameras of several sites.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -275,6 +276,8 @@ pub struct RetentionInputs {
     pub disks: BTreeMap<DiskNumber, DiskFreeSpace>,
     /// Those of them with a limit on the number of files.
     pub inodes: BTreeMap<DiskNumber, DiskFreeInodes>,
+    /// Those of them that have refused a write although they report free space.
+    pub refused: BTreeMap<DiskNumber, RoomWanted>,
     /// Bytes stored for each camera.
     pub on_disk: BTreeMap<CameraKey, u64>,
     /// Bytes under holds, for cameras that have any. They don't count towards a camera's limit. `None` if
@@ -344,6 +347,14 @@ pub fn plan(
             plan.out_of_inodes.extend(none.then_some(*disk));
         }
         plan.stuck.extend(&plan.out_of_inodes);
+    }
+    for (disk, wanted) in &state.refused {
+        let marks = Watermarks { low: wanted.least, high: wanted.most };
+        step.too_full(
+            &segments,
+            *disk,
+            Supply { free: 0, marks, making_room: true, taken_by: |one| one.bytes },
+        );
     }
     let Step { freed, order, .. } = step;
     plan.free = order.into_iter().filter_map(|at| Some((segments[at].clone(), freed[at]?))).collect();

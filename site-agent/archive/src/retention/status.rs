@@ -1,6 +1,6 @@
 //! The status of retention, for status pages and metrics.
 
-use api::status::{Retention, UnreachedRetention};
+use api::status::{Disk, Retention, UnreachedRetention};
 use parking_lot::Mutex;
 use service::metrics::Encoder;
 use wire::UnixMicros;
@@ -17,6 +17,8 @@ pub(super) struct StepFindings {
     pub(super) free_bytes: u64,
     pub(super) ballast_bytes: u64,
     pub(super) stuck: bool,
+    /// Whether all disks go on refusing writes although they report free space.
+    pub(super) is_refused: bool,
     pub(super) out_of_inodes: bool,
     pub(super) holds: usize,
     /// See [`Retention::oldest_us`].
@@ -87,14 +89,23 @@ impl RetentionStatus {
         let mut shown = self.shown.lock();
         (shown.holds, shown.kept_bytes) = (looked.holds as u64, looked.kept_bytes);
         shown.oldest_us = looked.oldest;
-        let StepFindings { free_bytes, ballast_bytes, stuck, out_of_inodes, unknown, undeletable, .. } =
-            looked;
+        let StepFindings {
+            free_bytes,
+            ballast_bytes,
+            stuck,
+            is_refused,
+            out_of_inodes,
+            unknown,
+            undeletable,
+            ..
+        } = looked;
         shown.suspended = unknown.is_some();
         let full_of = held_space_note(&shown);
         if stuck && !shown.stuck {
             let holds = full_of.as_deref();
             tracing::error!(
                 free_bytes,
+                is_refused,
                 out_of_inodes,
                 holds,
                 "the disk is almost full, and no footage is eligible for deletion: free up disk space"
@@ -103,7 +114,10 @@ impl RetentionStatus {
         (shown.free_bytes, shown.ballast_bytes, shown.stuck) = (free_bytes, ballast_bytes, stuck);
         shown.detail = if stuck {
             let lack = if out_of_inodes { "running out of inodes" } else { "getting full" };
-            let full = format!("the disk is {lack}, and nothing may be deleted");
+            let full = match is_refused {
+                true => format!("the disk is full: {}", Disk::REFUSES),
+                false => format!("the disk is {lack}, and nothing may be deleted"),
+            };
             full_of.map_or(full.clone(), |holds| format!("{full}: {holds}"))
         } else {
             unknown.map(|why| format!("nothing is deleted: {why}")).or(undeletable).unwrap_or_default()

@@ -125,6 +125,52 @@ fn having_nothing_to_free_is_reported_and_clears_itself() {
     assert!(!keeper.status.snapshot().stuck);
 }
 
+/// A disk that reports this much, whatever it refuses.
+const REPORTED_FREE: u64 = 8 << 30;
+
+/// Returns how many segments are deleted for one refusal.
+fn refuse(keeper: &mut RetentionWorker, at: std::time::Instant) -> usize {
+    keeper.archive.disk_space().refusals().note_refusal(at);
+    let step = || keeper.step(&now(1000), &[(0, REPORTED_FREE)].into()).unwrap();
+    std::iter::repeat_with(step).take_while(|deleted| *deleted > 0).sum()
+}
+
+#[test]
+fn a_disk_that_refuses_despite_free_space_costs_a_few_segments_by_the_usual_rules_and_is_then_a_problem() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = recorded(dir.path(), RUN, 20);
+    ack(&archive, RUN, 0..1);
+    ack(&archive, RUN, 5..20);
+    let mut keeper = keeper(&archive, for_room(2 << 30, 2 << 30));
+    let start = wire::clock::now();
+    assert!((1..=2).contains(&refuse(&mut keeper, start)));
+    assert_eq!(cause_at(&archive, 1), Some(GapCause::Expired));
+    for seconds in 1..20 {
+        refuse(&mut keeper, start + Duration::from_secs(seconds));
+    }
+    assert!((15..=16).contains(&files(dir.path())), "{}", files(dir.path()));
+    let shown = keeper.status.snapshot();
+    assert_eq!(shown.lost_segments, 0, "what the hub lacks goes last");
+    assert!(shown.stuck && shown.detail.contains("although it reports free space"), "{shown:?}");
+
+    record(&archive, &ledger(RUN), 20);
+    keeper.step(&now(1000), &[(0, REPORTED_FREE)].into()).unwrap();
+    assert!(!keeper.status.snapshot().stuck);
+    assert!(refuse(&mut keeper, start + Duration::from_secs(20)) > 0);
+}
+
+#[test]
+fn a_refusal_deletes_nothing_that_has_to_be_kept() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = recorded(dir.path(), RUN, 3);
+    let rules = DeletionRules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1000) };
+    assert_eq!(refuse(&mut keeper(&archive, rules.clone()), wire::clock::now()), 0);
+    ack(&archive, RUN, 0..3);
+    let mut keeper = keeper(&archive, rules);
+    keeper.settings.holds = Arc::new(Holds::unknown("they are not loaded"));
+    assert_eq!(refuse(&mut keeper, wire::clock::now()), 0);
+}
+
 /// Between the entry and the deleting of files, and between that and the rows, a crash is mended by the next step.
 #[test]
 fn a_crash_leaves_files_that_the_next_step_deletes() {

@@ -4,6 +4,7 @@
 //! The index must always be able to write, or nothing could ever be deleted. So recorders stop before the
 //! disk is full ([`SpaceReservation::Media`]), other changes a little later ([`SpaceReservation::Index`]), and changes that free
 //! space last ([`SpaceReservation::Freeing`]). In case other programs fill the disk, there is the [`Ballast`].
+//! A disk may also have less room than it reports, which only its [`Refusals`] show.
 //!
 //! This module doesn't decide what is deleted; retention does (`crate::retention`).
 
@@ -12,10 +13,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::ballast::Ballast;
 use super::file_system::{FileSystem, Inodes, RecentAnswer};
+use super::refusals::Refusals;
 use crate::disk_calls::{DiskCalls, Wait, at_length, briefly, is_silence, on_disk};
 
 const MIB: u64 = 1 << 20;
@@ -79,6 +81,7 @@ pub struct DiskSpace {
     recent: RecentAnswer,
     /// Those of the first disk, which its path doesn't lead to.
     calls: Option<Arc<DiskCalls>>,
+    refusals: Mutex<Refusals>,
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -107,6 +110,7 @@ impl DiskSpace {
             ballast: Ballast::in_dir(dir),
             recent: RecentAnswer::default(),
             calls: None,
+            refusals: Mutex::default(),
             state: Mutex::default(),
             changed: Condvar::new(),
         }
@@ -191,6 +195,27 @@ impl DiskSpace {
             || (may_release && self.release(lacks_bytes, lacks_inodes) && self.has((bytes, inodes), false))
     }
 
+    /// Notes that a write of this size has found no space. If the disk reports enough, only this makes retention free some.
+    pub fn note_refusal(&self, bytes: u64) {
+        if self.admits(bytes, SpaceReservation::Media) {
+            self.refusals().note_refusal(wire::clock::now());
+        }
+    }
+
+    pub(crate) fn refusals(&self) -> MutexGuard<'_, Refusals> {
+        self.refusals.lock()
+    }
+
+    /// Whether it goes on refusing writes although it reports free space, and nothing more may be deleted for that.
+    pub(crate) fn is_hopeless(&self) -> bool {
+        self.refusals().is_hopeless(wire::clock::now())
+    }
+
+    /// Returns the most that a disk can be expected to take if it has lately refused a write.
+    pub(super) fn room_after_refusal(&self) -> Option<u64> {
+        self.refusals().room(wire::clock::now())
+    }
+
     /// Creates the ballast as far as there is enough space, or changes its size. It never takes more than a small
     /// part of the disk. With 0 bytes it takes no inodes either.
     pub fn ensure_ballast_file(&self, bytes: u64) -> io::Result<()> {
@@ -202,6 +227,9 @@ impl DiskSpace {
                 ballast.release_inodes();
                 Ok(())
             });
+        }
+        if self.room_after_refusal().is_some_and(|room| room < bytes.saturating_mul(2)) {
+            return Ok(());
         }
         if let Some(inodes) = found.inodes {
             // Two are for its folder and its file.
@@ -224,9 +252,9 @@ impl DiskSpace {
         self.with_ballast(|ballast| Ok(ballast.bytes())).unwrap_or(0)
     }
 
-    /// Releases the whole ballast.
-    pub(super) fn give_up_ballast(&self) {
-        self.release(true, true);
+    /// Releases the whole ballast, and returns whether there was any.
+    pub(super) fn give_up_ballast(&self) -> bool {
+        self.release(true, true)
     }
 
     /// Returns whether there was any.

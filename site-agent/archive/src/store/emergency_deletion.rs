@@ -5,6 +5,9 @@
 //! without the index. This is recorded in the index after it has been opened
 //! ([`Archive::take_emergency_deletions`]). If the process crashes in between, the scrubber finds entries without
 //! files, as after any damage.
+//!
+//! A disk that [refuses](super::refusals) the index although it reports enough space gets the same help, but only a few
+//! times, however often the daemon is started.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,6 +18,8 @@ use wire::OriginKind;
 use super::confirmations::dating_among;
 use super::disk_space::DiskSpace;
 use super::index::Index;
+use super::layout::ArchiveLock;
+use super::refusals::PORTIONS_MAX;
 use super::segment_files::{self, SegmentFile};
 use super::{Archive, Result, layout};
 
@@ -58,21 +63,89 @@ pub(super) fn needed(dir: &Path) -> Result<u64> {
     Ok(bytes + MARGIN_BYTES)
 }
 
-/// Frees as much space as possible to open the archive in `dir`.
-pub(super) fn make_room(
+/// An index, and what it took to open it.
+pub(super) struct OpenedIndex {
+    pub(super) index: Index,
+    pub(super) deleted: Vec<EmergencyDeletion>,
+    /// Whether the disk had less room than it reported.
+    pub(super) was_refused: bool,
+}
+
+/// Frees the space that the index in `dir` needs, as far as possible, and calls `open`.
+pub(super) fn open_index_with_room(
+    dir: &Path,
+    lock: &ArchiveLock,
+    may_delete: &EmergencyDeletionFilter<'_>,
+    open: impl Fn() -> Result<Index>,
+) -> Result<OpenedIndex> {
+    let room = DiskSpace::new(dir);
+    let needed = needed(dir)?;
+    let mut deleted = delete_until(dir, may_delete, |_| room.admits_opening(needed))?;
+    let reports_room = room.admits_opening(needed);
+    if !reports_room {
+        tracing::error!(
+            archive = %dir.display(), needed_mb = needed.div_ceil(1_000_000),
+            free_inodes = room.inodes().map(|inodes| inodes.free),
+            "there may be too little space to open the index, and nothing on its disk may be deleted: free some space"
+        );
+    }
+    let mut was_refused = false;
+    loop {
+        let refusal = match open() {
+            Ok(index) => {
+                let _ = lock.set_vain_deletions(0); // at worst, less is deleted the next time
+                return Ok(OpenedIndex { index, deleted, was_refused });
+            }
+            Err(error) if error.is_out_of_space() && reports_room => error,
+            Err(error) => return Err(error),
+        };
+        was_refused = true;
+        if !room.give_up_ballast() {
+            let portion = delete_portion(dir, lock, may_delete, needed)?;
+            if portion.is_empty() {
+                return Err(refusal);
+            }
+            deleted.extend(portion);
+        }
+    }
+}
+
+/// Deletes as many segments as there are streams, and at least `needed` bytes, unless that was done in vain too often.
+fn delete_portion(
+    dir: &Path,
+    lock: &ArchiveLock,
+    may_delete: &EmergencyDeletionFilter<'_>,
+    needed: u64,
+) -> Result<Vec<EmergencyDeletion>> {
+    let before = lock.vain_deletions().unwrap_or(PORTIONS_MAX);
+    if before >= PORTIONS_MAX
+        || oldest(dir, may_delete)?.is_empty()
+        || lock.set_vain_deletions(before + 1).is_err()
+    {
+        return Ok(Vec::new());
+    }
+    let ledgers = segment_files::list_ledgers(dir)?;
+    let streams = BTreeSet::from_iter(ledgers.iter().map(|(site, ledger)| (site, &ledger.stream))).len();
+    delete_until(dir, may_delete, |freed| {
+        freed.len() >= streams && freed.iter().map(|one| one.file.bytes).sum::<u64>() >= needed
+    })
+}
+
+/// Deletes the oldest files until `is_enough` accepts them, or no more may be deleted.
+fn delete_until(
     dir: &Path,
     may_delete: &EmergencyDeletionFilter<'_>,
+    is_enough: impl Fn(&[EmergencyDeletion]) -> bool,
 ) -> Result<Vec<EmergencyDeletion>> {
-    let (room, needed) = (DiskSpace::new(dir), needed(dir)?);
     let mut freed: Vec<EmergencyDeletion> = Vec::new();
-    while !room.admits_opening(needed) {
+    while !is_enough(&freed) {
         // A long run leaves an empty folder for each thousand segments, down to `<thousands>`.
         layout::remove_empty_folders(&dir.join("media"), 5);
         let before = freed.len();
         for one in oldest(dir, may_delete)? {
             // There may be more spare files than were examined.
             let after_spare = freed[before..].last().is_some_and(EmergencyDeletion::is_spare);
-            if room.admits_opening(needed) || (after_spare && !one.is_spare()) {
+            if is_enough(&freed) || (after_spare && !one.is_spare()) {
                 break;
             }
             let path = one.file.path.display();
@@ -87,12 +160,7 @@ pub(super) fn make_room(
             }
             freed.push(one);
         }
-        if freed.len() == before && !room.admits_opening(needed) {
-            tracing::error!(
-                archive = %dir.display(), needed_mb = needed.div_ceil(1_000_000),
-                free_inodes = room.inodes().map(|inodes| inodes.free),
-                "there may be too little space to open the index, and nothing on its disk may be deleted: free some space"
-            );
+        if freed.len() == before {
             break;
         }
     }

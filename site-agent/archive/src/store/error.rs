@@ -115,16 +115,20 @@ impl ArchiveError {
 
     /// Is the cause a lack of space?
     pub fn is_out_of_space(&self) -> bool {
-        use std::io::ErrorKind;
         match self {
-            Self::Io { source, .. } => {
-                matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
-            }
+            Self::Io { source, .. } => means_no_space(source),
             Self::Full(_) => true,
-            Self::Index { source, .. } => source.as_ref().contains("No space left"),
+            Self::Index { source, .. } => {
+                ["No space left", "quota exceeded"].iter().any(|text| source.as_ref().contains(text))
+            }
             _ => false,
         }
     }
+}
+
+/// Whether a disk or a quota is out of bytes or inodes.
+pub(super) fn means_no_space(error: &std::io::Error) -> bool {
+    matches!(error.kind(), std::io::ErrorKind::StorageFull | std::io::ErrorKind::QuotaExceeded)
 }
 
 pub type Result<T, E = ArchiveError> = std::result::Result<T, E>;

@@ -36,6 +36,7 @@ pub(super) fn write_rows(inner: &Inner, rows: &Batch, waiting: &mut mpsc::Receiv
                         archive = %inner.dir.display(), %error,
                         "the disk became full while writing the index: waiting for free space"
                     );
+                    inner.disks.first().disk_space().note_refusal(0);
                     wire::clock::now()
                 });
                 let room = inner.disks.first().disk_space();

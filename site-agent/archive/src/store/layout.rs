@@ -43,8 +43,23 @@ pub(super) fn make_segment_folders(dir: &Path) -> Result<()> {
 /// It is released when this is dropped, also if the process crashes.
 #[derive(Debug)]
 pub struct ArchiveLock {
-    _file: File,
+    file: File,
     pub(super) is_encrypted: bool,
+}
+
+impl ArchiveLock {
+    /// Returns how often footage was deleted in vain to open the index. The file's length is that number, since a disk that
+    /// takes no more data still lets a length change.
+    pub(super) fn vain_deletions(&self) -> std::io::Result<u64> {
+        Ok(self.file.metadata()?.len())
+    }
+
+    pub(super) fn set_vain_deletions(&self, count: u64) -> std::io::Result<()> {
+        match self.vain_deletions()? == count {
+            true => Ok(()),
+            false => self.file.set_len(count),
+        }
+    }
 }
 
 pub fn lock_path(dir: &Path) -> PathBuf {
@@ -79,7 +94,7 @@ pub fn lock(dir: &Path) -> Result<ArchiveLock> {
     let open = OpenOptions::new().create(true).truncate(false).write(true).open(&path);
     let file = open.map_err(|source| ArchiveError::Io { what: "open lock", path, source })?;
     match file.try_lock() {
-        Ok(()) => Ok(ArchiveLock { _file: file, is_encrypted }),
+        Ok(()) => Ok(ArchiveLock { file, is_encrypted }),
         Err(TryLockError::WouldBlock) => Err(ArchiveError::Locked(dir.to_owned())),
         Err(TryLockError::Error(source)) => {
             Err(ArchiveError::Io { what: "lock", path: dir.join("lock"), source })

@@ -69,6 +69,7 @@ mod rebuild;
 mod receipts;
 mod records;
 mod recover;
+pub(crate) mod refusals;
 #[cfg(test)]
 mod released_tests;
 mod rescue;
@@ -139,6 +140,7 @@ pub use store_messages::{
 pub(crate) use typed_events::ExpiredEventTimes;
 pub use usage::{StoreTotals, Usage};
 
+use emergency_deletion::{OpenedIndex, open_index_with_room};
 use index::Index;
 
 use crate::footage_files::FootageKeys;
@@ -290,12 +292,15 @@ impl Archive {
         layout::create_folders(dir)?;
         let lock = layout::lock(dir)?;
         layout::clear_leftovers(dir)?;
-        let emergency_deletions = Mutex::new(emergency_deletion::make_room(dir, may_delete)?);
-        let index = index_damage::open_index(dir, places)?;
+        let open = || index_damage::open_index(dir, places);
+        let OpenedIndex { index, deleted, was_refused } = open_index_with_room(dir, &lock, may_delete, open)?;
         let (vault, generation) = index.identity()?;
         let ledgers = index.ledgers()?;
         let away = ledgers.values().any(|record| !record.away_ranges.is_empty());
         let disks = Disks::open(&index, dir, places, away)?;
+        if was_refused {
+            disks.first().disk_space().note_refusal(0);
+        }
         let sites = Mutex::new(ledgers.iter().collect());
         let mut changes = change_tracker::ChangeTracker::default();
         ledgers.keys().for_each(|ledger| changes.note(ledger));
@@ -323,7 +328,7 @@ impl Archive {
             damage: damage::Counts::default(),
             undeletable: Mutex::default(),
             announced: Mutex::default(),
-            emergency_deletions,
+            emergency_deletions: Mutex::new(deleted),
             store,
             signing: signing::Signing::default(),
             keys: Arc::default(),

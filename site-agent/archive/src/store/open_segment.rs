@@ -14,6 +14,7 @@ use wire::footage_key::FileKey;
 use wire::{LedgerId, SegmentNumber};
 
 use super::disks::Disk;
+use super::error::means_no_space;
 use super::{ArchiveError, Inner, Result, layout};
 use crate::disk_calls::{self, DiskFile, Wait, is_silence};
 use crate::footage_files::format::Record;
@@ -71,7 +72,7 @@ impl WrittenPart {
 }
 
 impl OpenSegment {
-    /// Creates the file on a disk that has room for `bytes`. If that disk fails meanwhile, it takes another.
+    /// Creates the file on a disk that has room for `bytes`. If that disk fails or refuses it, it takes another.
     pub(super) fn create_in(
         archive: &Arc<Inner>,
         ledger: &LedgerId,
@@ -81,9 +82,17 @@ impl OpenSegment {
         loop {
             let disk = archive.disks.choose(ledger, number, bytes)?;
             let is_last_resort = disk.is_in_use() && !disk.takes_parts();
+            let was_refusing = disk.is_refusing();
             let created = Self::create_on(&disk, ledger, number);
             if let Err(ArchiveError::Io { source, .. }) = &created {
-                disk.suspect_unless_full(source);
+                disk.note_write_error(source, bytes);
+                if means_no_space(source)
+                    && !was_refusing
+                    && disk.is_refusing()
+                    && archive.disks.is_multi_disk()
+                {
+                    continue;
+                }
             }
             if created.is_ok() || is_last_resort || disk.takes_parts() {
                 let kept = archive.disks.is_multi_disk().then(Vec::new);
@@ -194,7 +203,7 @@ impl OpenSegment {
             let length = self.length;
             self.sound = self.file.call(move |file| file.set_len(length)).is_ok();
             if let Some(disk) = &disk {
-                disk.suspect_unless_full(&source);
+                disk.note_write_error(&source, part.len() as u64);
             }
             return Err(failed(source));
         }
@@ -206,6 +215,8 @@ impl OpenSegment {
             }
             self.sound = false;
             if let Some(disk) = &disk {
+                // A network share may report its quota only now.
+                disk.note_write_error(&source, part.len() as u64);
                 disk.fail(&source.to_string());
             }
             return Err(failed(source));

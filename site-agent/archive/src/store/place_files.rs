@@ -67,7 +67,7 @@ impl Placement {
         self.disk.timed(|| {
             self.try_move(inner).inspect_err(|error| {
                 if let ArchiveError::Io { source, .. } = error {
-                    self.disk.suspect_unless_full(source);
+                    self.disk.note_write_error(source, 0);
                 }
             })
         })
@@ -89,6 +89,11 @@ impl Placement {
         disk_calls::rename(&self.file, &self.target)
             .map_err(ArchiveError::io("move segment file into place", &self.target))?;
         failpoint::reached("commit/moved");
+        let room = self.disk.disk_space();
+        if room.refusals().awaits_footage() {
+            let bytes = disk_calls::length(&self.target).ok().flatten().unwrap_or(0);
+            room.refusals().note_stored(bytes);
+        }
         Ok(())
     }
 

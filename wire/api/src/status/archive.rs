@@ -103,7 +103,7 @@ pub struct Disk {
     pub in_use: bool,
     /// An operator has declared it lost.
     pub given_up: bool,
-    /// Why it isn't in use. Of a disk in use: that it doesn't answer, or else empty.
+    /// Why it isn't in use. Of a disk in use: that it doesn't answer or refuses writes, or else empty.
     pub detail: String,
     pub free_bytes: Option<u64>,
     /// Files that can still be created. Null also if their number has no limit.
@@ -112,6 +112,12 @@ pub struct Disk {
     pub ballast_bytes: u64,
     /// Segments that are unavailable because this disk is missing.
     pub away: u64,
+}
+
+impl Disk {
+    /// The `detail` of a disk in use that answers "no space" whatever is deleted.
+    pub const REFUSES: &'static str = "it refuses writes although it reports free space, and nothing more may be \
+        deleted; check its quota, or `minfreespace` of mergerfs";
 }
 
 /// Deletion of old footage. Counters begin at the daemon's start.

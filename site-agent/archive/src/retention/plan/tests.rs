@@ -39,7 +39,14 @@ fn state(segments: &[Segment], free_bytes: u64) -> RetentionInputs {
     }
     let room = DiskFreeSpace { free_bytes, making_room: false };
     let disks = segments.iter().map(|one| one.disk).chain([0]).map(|disk| (disk, room)).collect();
-    RetentionInputs { now: trusted_now(), disks, inodes: BTreeMap::new(), on_disk, kept: BTreeMap::new() }
+    RetentionInputs {
+        now: trusted_now(),
+        disks,
+        inodes: BTreeMap::new(),
+        refused: BTreeMap::new(),
+        on_disk,
+        kept: BTreeMap::new(),
+    }
 }
 
 fn trusted_now() -> Option<TrustedTime> {

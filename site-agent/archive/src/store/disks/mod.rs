@@ -34,6 +34,7 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use wire::{LedgerId, SegmentNumber};
 
 use super::disk_space::{DiskSpace, SpaceReservation};
+use super::error::means_no_space;
 use super::index::Index;
 use super::{ArchiveError, Result, layout};
 use crate::disk_calls::{self, DiskCalls, DiskFile, SILENT, Wait};
@@ -259,11 +260,14 @@ impl Disk {
         }
     }
 
-    /// Like [`Disk::suspect`], but ignores a full disk.
-    pub(super) fn suspect_unless_full(&self, error: &io::Error) {
-        if !matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
-            self.suspect(error);
-        }
+    /// Handles the error of a write of this size, which means that the disk is full or may have failed.
+    pub(super) fn note_write_error(&self, error: &io::Error, bytes: u64) {
+        if means_no_space(error) { self.room.note_refusal(bytes) } else { self.suspect(error) }
+    }
+
+    /// Whether it would probably refuse a new file, whatever free space it reports.
+    pub(super) fn is_refusing(&self) -> bool {
+        self.room.refusals().is_refusing(wire::clock::now())
     }
 }
 
@@ -363,9 +367,10 @@ impl Disks {
         self.in_use().iter().any(|disk| disk.room.admits(bytes, SpaceReservation::Media))
     }
 
-    /// The free bytes on the disk with the most space. One that is short of inodes has none.
+    /// The free bytes on the disk with the most space. One that is short of inodes, or has lately refused a write, has none.
     pub fn max_free_bytes(&self) -> io::Result<u64> {
         let free = self.in_use().into_iter().map(|disk| match disk.glance().map(|seen| seen.file_system) {
+            _ if disk.room.room_after_refusal().is_some() => Ok(0),
             Some(found) if found.inodes.is_some_and(|inodes| inodes.free <= inodes.high_mark()) => Ok(0),
             Some(found) => Ok(found.free_bytes),
             None => disk.room.recent_free_bytes(),
@@ -376,10 +381,10 @@ impl Disks {
     /// Selects the disk for a new file.
     pub(super) fn choose(&self, ledger: &LedgerId, number: SegmentNumber, bytes: u64) -> Result<Arc<Disk>> {
         let key = format!("{ledger} {}", number.0 / TOGETHER);
-        let (stalled, working): (Vec<_>, Vec<_>) =
-            self.in_use().into_iter().partition(|disk| disk.is_stalled());
+        let (troubled, working): (Vec<_>, Vec<_>) =
+            self.in_use().into_iter().partition(|disk| disk.is_stalled() || disk.is_refusing());
         let chosen =
-            self.choose_among(working, &key, bytes).or_else(|| self.choose_among(stalled, &key, bytes));
+            self.choose_among(working, &key, bytes).or_else(|| self.choose_among(troubled, &key, bytes));
         chosen.ok_or_else(|| ArchiveError::Full(self.first.dir.clone()))
     }
 

@@ -103,6 +103,9 @@ impl ArchiveReader {
     fn shown(&self, disk: &Arc<Disk>) -> DiskStatus {
         let glance = disk.is_in_use().then(|| disk.glance()).flatten();
         let (in_use, hangs) = (disk.is_in_use(), disk.is_silent() || disk.unanswered_for() >= HANGS_AFTER);
+        // If all disks refuse, retention says so.
+        let has_hope = |other: &Arc<Disk>| !other.room.is_hopeless();
+        let refuses = !has_hope(disk) && self.disks().in_use().iter().any(has_hope);
         DiskStatus {
             dir: disk.dir().display().to_string(),
             number: Some(disk.number()),
@@ -111,6 +114,7 @@ impl ArchiveReader {
             detail: disk
                 .unavailable_reason()
                 .or_else(|| hangs.then(|| SILENT.to_owned()))
+                .or_else(|| refuses.then(|| DiskStatus::REFUSES.to_owned()))
                 .unwrap_or_default(),
             free_bytes: glance.map(|glance| glance.file_system.free_bytes),
             free_inodes: glance.and_then(|glance| glance.file_system.inodes).map(|inodes| inodes.free),

@@ -95,6 +95,13 @@ fn disk(disk: &Disk) -> Option<Problem> {
     let (state, why) = match disk {
         Disk { given_up: true, away: 1.., .. } => ("was marked as lost", ""),
         Disk { given_up: false, in_use: false, .. } => ("is not used", disk.detail.as_str()),
+        Disk { in_use: true, .. } if disk.detail == Disk::REFUSES => {
+            return Some(Problem {
+                consequence: "New footage goes to the other disks.".to_owned(),
+                advice: "Make room on this disk. It is then used again.".to_owned(),
+                ..Problem::new(Kind::Disk, &disk.dir, format!("disk {} is full", disk.dir), &disk.detail)
+            });
+        }
         Disk { in_use: true, .. } if !disk.detail.is_empty() => {
             let what = format!("disk {} hangs, and recording waits for it", disk.dir);
             return Some(Problem::new(Kind::Disk, &disk.dir, what, &disk.detail));
