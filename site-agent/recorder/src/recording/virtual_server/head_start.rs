@@ -12,7 +12,7 @@ use wire::StreamId;
 use super::session::{CameraEvents, CameraSession};
 use crate::recording::camera::{CameraEvent, CameraSessionOptions, StreamDelivery, arrival_now};
 
-/// 20 s at 13 Mbit/s. Beyond it, the stream is closed and its frames are dropped.
+/// 20 s at 13 Mbit/s. Beyond it, the stream is closed, and the frames so far are kept.
 const STREAM_BYTES_MAX: usize = 32 << 20;
 /// Counted for each event on top of its data, so that tiny ones are limited, too.
 const EVENT_BYTES: usize = 256;
@@ -25,6 +25,18 @@ impl HeadStartMemory {
     pub fn new(bytes: usize) -> Self {
         Self(Arc::new(Semaphore::new(bytes)))
     }
+
+    /// Adds `bytes` to what one stream has `held`. Returns whether both the stream and the machine had room for them.
+    fn reserve(&self, bytes: usize, held: &mut Option<OwnedSemaphorePermit>) -> bool {
+        let left = STREAM_BYTES_MAX - held.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
+        let Some(needed) = u32::try_from(bytes).ok().filter(|_| bytes <= left) else { return false };
+        let Ok(more) = self.0.clone().try_acquire_many_owned(needed) else { return false };
+        match held {
+            Some(held) => held.merge(more),
+            None => *held = Some(more),
+        }
+        true
+    }
 }
 
 /// Has no way to a disk. Dropping it closes the session and frees its frames.
@@ -34,8 +46,16 @@ pub struct HeadStart {
     session: CameraSession,
     close_on_drop: DropGuard,
     enough: DropGuard,
-    collecting: JoinHandle<Option<CameraEvents>>,
+    collecting: JoinHandle<Collected>,
     received_bytes: Arc<AtomicU64>,
+}
+
+/// What a head start has received.
+struct Collected {
+    events: Vec<CameraEvent>,
+    /// What follows them. `None` if the session was closed for lack of memory.
+    queue: Option<mpsc::Receiver<CameraEvent>>,
+    _memory: Option<OwnedSemaphorePermit>,
 }
 
 impl HeadStart {
@@ -71,36 +91,40 @@ impl HeadStart {
         self.began
     }
 
-    /// The running session with all that it has received. `None` if there wasn't enough memory.
+    /// Returns a running session, and all that the head start has received. The session is a new one if memory ran out. `None`
+    /// after a panic.
     pub(super) async fn take_over(self) -> Option<(CameraSession, CameraEvents)> {
         drop(self.enough);
-        let events = self.collecting.await.ok().flatten()?;
+        let collected = self.collecting.await.ok()?;
+        let earlier = collected.events;
+        let Some(queue) = collected.queue else {
+            let options = CameraSessionOptions::clone(&self.session.options.borrow());
+            let (session, events) = CameraSession::start(options, None);
+            return Some((session, CameraEvents { earlier, is_cut_short: true, ..events }));
+        };
         self.close_on_drop.disarm();
-        Some((self.session, events))
+        Some((self.session, CameraEvents { earlier, is_cut_short: false, queue }))
     }
 }
 
-/// Returning `None` drops the queue, which ends the session.
+/// Collects events until there are `enough`, or until one doesn't fit. It then drops the queue, which ends the session.
 async fn collect(
     mut queue: mpsc::Receiver<CameraEvent>,
     memory: HeadStartMemory,
     enough: CancellationToken,
     received_bytes: Arc<AtomicU64>,
-) -> Option<CameraEvents> {
-    let (mut earlier, mut held): (_, OwnedSemaphorePermit) =
-        (Vec::new(), memory.0.clone().try_acquire_many_owned(0).ok()?);
+) -> Collected {
+    let mut events = Vec::new();
+    let mut held = None;
     while let Some(event) = enough.run_until_cancelled(queue.recv()).await {
-        let event = event?;
-        let bytes = data_bytes(&event);
+        let bytes = event.as_ref().map_or(0, data_bytes);
         received_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-        let needed = u32::try_from(bytes + EVENT_BYTES).ok()?;
-        held.merge(memory.0.clone().try_acquire_many_owned(needed).ok()?);
-        if held.num_permits() > STREAM_BYTES_MAX {
-            return None;
+        match event.filter(|_| memory.reserve(bytes + EVENT_BYTES, &mut held)) {
+            Some(event) => events.push(event),
+            None => return Collected { events, queue: None, _memory: held },
         }
-        earlier.push(event);
     }
-    Some(CameraEvents { earlier, queue })
+    Collected { events, queue: Some(queue), _memory: held }
 }
 
 fn data_bytes(event: &CameraEvent) -> usize {
@@ -128,17 +152,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stream_that_outgrows_its_memory_is_closed_and_gives_it_back() {
-        for (shared, sent) in [(3 << 20, 3), (64 << 20, 32)] {
-            let (memory, (events, queue)) = (HeadStartMemory::new(shared), mpsc::channel(64));
-            (0..sent).for_each(|_| events.try_send(message(1 << 20)).unwrap());
-            let received = Arc::<AtomicU64>::default();
-            let kept = collect(queue, memory.clone(), CancellationToken::new(), received.clone()).await;
-            assert!(kept.is_none() && events.is_closed());
-            assert_eq!(
-                (memory.0.available_permits(), received.load(Ordering::Relaxed)),
-                (shared, sent << 20)
-            );
+    async fn a_stream_that_outgrows_its_memory_is_closed_and_keeps_what_it_has() {
+        for (shared, fitting) in [(3 << 20, 2), (64 << 20, 31)] {
+            let memory = HeadStartMemory::new(shared);
+            let (events, queue) = mpsc::channel(64);
+            (0..40).for_each(|_| events.try_send(message(1 << 20)).unwrap());
+            let kept = collect(queue, memory.clone(), CancellationToken::new(), Arc::default()).await;
+            assert!(kept.queue.is_none() && events.is_closed());
+            assert_eq!(kept.events.len(), fitting);
+            assert_eq!(memory.0.available_permits(), shared - fitting * ((1 << 20) + EVENT_BYTES));
+            drop(kept);
+            assert_eq!(memory.0.available_permits(), shared);
         }
     }
 }

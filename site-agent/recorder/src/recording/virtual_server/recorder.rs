@@ -182,6 +182,9 @@ impl Recorder {
     ) -> RecorderState {
         self.enter_gap_since_stop(events.earlier.is_empty());
         events.earlier.into_iter().for_each(|event| self.handle_camera_event(event));
+        if events.is_cut_short {
+            self.end_head_start();
+        }
         let mut inbox = Inbox::new(events.queue);
         while let Some(input) = inbox.next(self.next_frame_needed_boot_us()) {
             match input {
@@ -207,6 +210,17 @@ impl Recorder {
             clock: self.clock,
             previous_stop: Some(stop_reason),
         }
+    }
+
+    /// Closes the segment with the last frame that a head start had memory for. The time until the new session's first keyframe
+    /// becomes a gap.
+    fn end_head_start(&mut self) {
+        self.finish_segment();
+        self.unrecorded_since_us = None;
+        // The new session says for itself whether it reaches another device.
+        self.segmenter.set_other_device(None, false);
+        let detail = "the standby had no memory for more frames until the takeover was decided";
+        self.cause = (GapCause::HandOver, detail.to_owned());
     }
 
     fn next_frame_needed_boot_us(&self) -> u64 {

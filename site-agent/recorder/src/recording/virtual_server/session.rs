@@ -21,6 +21,8 @@ pub(super) struct CameraSession {
 pub(super) struct CameraEvents {
     /// Those of a head start, which come before the queue's.
     pub(super) earlier: Vec<CameraEvent>,
+    /// Whether the head start ran out of memory after them. The queue is then that of a new session.
+    pub(super) is_cut_short: bool,
     pub(super) queue: mpsc::Receiver<CameraEvent>,
 }
 
@@ -32,6 +34,6 @@ impl CameraSession {
         let (events, queue) = mpsc::channel(QUEUE_FRAMES);
         let (cancel, (options, changes)) = (CancellationToken::new(), watch::channel(Arc::new(options)));
         let task = tokio::spawn(camera::run_reconfigurable(changes, prepared, events, cancel.clone()));
-        (Self { cancel, options, task }, CameraEvents { earlier: Vec::new(), queue })
+        (Self { cancel, options, task }, CameraEvents { earlier: Vec::new(), is_cut_short: false, queue })
     }
 }

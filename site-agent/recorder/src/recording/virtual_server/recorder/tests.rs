@@ -169,3 +169,49 @@ fn a_camera_that_falls_silent_is_named_as_the_reason_until_it_sends_again() {
     assert_eq!(detail_after(25..26, 50), "the camera has stopped sending pictures");
     assert_eq!(detail_after(60..85, 85), "");
 }
+
+#[test]
+fn a_head_start_that_ran_out_of_memory_is_followed_by_a_gap_until_the_next_keyframe() {
+    let now = arrival_now();
+    let at = |tenths: i64| {
+        let ago = Duration::from_millis(100 * (100 - tenths).unsigned_abs());
+        ArrivalTime { wall: now.wall - ago, boot_us: now.boot_us - u64::try_from(ago.as_micros()).unwrap() }
+    };
+    let session = |tenths: std::ops::Range<i64>| {
+        let sample_entry = Bytes::from_static(b"\0\0\0\x08avc1");
+        let video = VideoTrack {
+            codec: VideoCodec::H264,
+            sample_entry,
+            rfc6381: "avc1".into(),
+            width: 16,
+            height: 16,
+        };
+        let mut events = vec![CameraEvent::Connected { video, audio: None, new_session: true, source: None }];
+        for tenth in tenths.clone() {
+            let key = tenth % 10 == 0;
+            let data = Bytes::from(vec![0, 0, 0, 2, if key { 0x65 } else { 0x41 }, 0]);
+            let pts_90k = (tenth - tenths.start) * 9_000;
+            let frame = VideoFrame { pts_90k, rtp: 0, key, data, arrival: at(tenth), sender_report: None };
+            events.push(CameraEvent::Video(frame));
+        }
+        events
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let (archive, recorder) = recorder(dir.path(), at(0));
+    let (camera, queue) = tokio::sync::mpsc::channel(64);
+    session(67..90).into_iter().for_each(|event| camera.try_send(event).unwrap());
+    drop(camera);
+    recorder.run(CameraEvents { earlier: session(0..25), is_cut_short: true, queue }, StopReason::default);
+
+    let tenths = |us: i64| (us - at(0).wall.0 + 50_000) / 100_000;
+    let entries = archive.entries(&ledger(1), 0..99).unwrap();
+    let spans = entries.iter().filter_map(|entry| match entry.kind()? {
+        Kind::Segment(segment) => Some((tenths(segment.start_us), tenths(segment.end_us), None)),
+        Kind::Gap(gap) => Some((tenths(gap.start_us), tenths(gap.end_us), Some(gap.cause()))),
+        _ => None,
+    });
+    assert_eq!(
+        Vec::from_iter(spans.take(5)),
+        [(0, 10, None), (10, 20, None), (20, 25, None), (25, 70, Some(GapCause::HandOver)), (70, 80, None)]
+    );
+}
