@@ -12,8 +12,13 @@ use crate::time::BootInstant;
 
 pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 const SUSPICIOUS_SILENCE: Duration = Duration::from_millis(750);
-/// A head start begins within this time after the last heartbeat. A longer silence is either decided already, or a cut line.
-const BEGIN_WITHIN: Duration = Duration::from_secs(4);
+/// The longest silence that a host blames on its own lateness. A recorder that has only its TLS connection left is heard sooner.
+const LATE_SILENCE_MAX: Duration = Duration::from_secs(5);
+/// For this long after a host was late, recorders may still be making up for the connections that they have lost.
+const LATENESS_LINGERS: Duration = Duration::from_secs(12);
+/// A head start begins within this time after a silence has become suspicious. A longer silence is either decided already, or a
+/// cut line.
+const BEGIN_WITHIN: Duration = Duration::from_millis(3_250);
 /// Long enough for a decision during which the leader dies, and for one that needs the long silence.
 const LENGTH_MAX: Duration = Duration::from_secs(20);
 /// A late node waits for up to 5 minutes before it votes.
@@ -22,6 +27,10 @@ const HOUR: Duration = Duration::from_secs(3600);
 const FALSE_STARTS_PER_HOUR_MAX: usize = 12;
 /// With one more of [`LENGTH_MAX`], that is less than 1 % of an hour. At a late node it can be 9 %.
 const FALSE_TIME_PER_HOUR_MAX: Duration = Duration::from_secs(15);
+/// A late host's false starts are its own, and don't count against the limits above. After this many within
+/// [`EXCUSED_PERIOD`], it begins a head start only for a closed connection.
+const EXCUSED_MAX: usize = 2;
+const EXCUSED_PERIOD: Duration = Duration::from_secs(600);
 
 /// Why a recorder may be lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,17 +64,30 @@ pub(super) struct HeadStart {
     phase: Phase,
     /// When each ended, and how long it had lasted.
     false_starts: VecDeque<(BootInstant, Duration)>,
+    /// When those ended that the host's own lateness explains.
+    excused: VecDeque<BootInstant>,
+    /// When the host was last behind with its work.
+    late_at: Option<BootInstant>,
+    heard_at: Option<BootInstant>,
+    /// When a heartbeat last ended a suspicious silence.
+    returned_at: Option<BootInstant>,
 }
 
 impl HeadStart {
     /// Returns whether it was running.
     pub(super) fn handle_heartbeat(&mut self, now: BootInstant) -> bool {
+        self.false_starts.retain(|(ended, _)| now.since(*ended) < HOUR);
+        self.excused.retain(|ended| now.since(*ended) < EXCUSED_PERIOD);
         let was_running = self.give_up(now);
+        if self.heard_at.replace(now).is_some_and(|before| now.since(before) >= SUSPICIOUS_SILENCE) {
+            self.returned_at = Some(now);
+        }
         self.phase = Phase::Listening { heard: now, is_closed: false };
         was_running
     }
 
     pub(super) fn handle_lateness(&mut self, late_at: BootInstant) {
+        self.late_at = self.late_at.max(Some(late_at));
         if let Phase::Running { since, until, .. } = &mut self.phase {
             *until = (late_at + LENGTH_MAX).clamp(*until, *since + LATE_LENGTH_MAX);
         }
@@ -80,7 +102,14 @@ impl HeadStart {
     /// Returns whether it was running.
     pub(super) fn give_up(&mut self, now: BootInstant) -> bool {
         let Phase::Running { since, is_spare, .. } = std::mem::take(&mut self.phase) else { return false };
-        self.false_starts.extend((!is_spare).then_some((now, now.since(since))));
+        if is_spare {
+            return true;
+        }
+        if self.lateness_around(since).is_some() && self.excused.len() < EXCUSED_MAX {
+            self.excused.push_back(now);
+        } else {
+            self.false_starts.push_back((now, now.since(since)));
+        }
         true
     }
 
@@ -88,8 +117,9 @@ impl HeadStart {
     pub(super) fn due(&self) -> Option<BootInstant> {
         match self.phase {
             Phase::Spent => None,
+            Phase::Listening { heard, is_closed } if !self.is_allowed(heard, is_closed) => None,
             Phase::Listening { heard, is_closed: true } => Some(heard),
-            Phase::Listening { heard, is_closed: false } => Some(heard + SUSPICIOUS_SILENCE),
+            Phase::Listening { heard, is_closed: false } => Some(self.suspicious_at(heard)),
             Phase::Running { until, .. } => Some(until),
         }
     }
@@ -97,26 +127,59 @@ impl HeadStart {
     pub(super) fn is_overdue(&self, now: BootInstant) -> bool {
         match self.phase {
             Phase::Spent => false,
-            Phase::Listening { heard, .. } => now.since(heard) > BEGIN_WITHIN,
+            Phase::Listening { heard, .. } => now.since(self.suspicious_at(heard)) > BEGIN_WITHIN,
             Phase::Running { until, .. } => now >= until,
         }
     }
 
+    /// Whether the host's own lateness may be all that keeps it from hearing the recorder.
+    pub(super) fn is_silence_excused(&self, now: BootInstant) -> bool {
+        let Phase::Listening { heard, is_closed: false } = self.phase else { return false };
+        let suspicious_at = self.suspicious_at(heard);
+        suspicious_at > heard + SUSPICIOUS_SILENCE && now < suspicious_at
+    }
+
     /// `None` unless it should begin now.
-    pub(super) fn suspicion(&mut self, now: BootInstant, probes: &CameraProbeResults) -> Option<Suspicion> {
+    pub(super) fn suspicion(&self, now: BootInstant, probes: &CameraProbeResults) -> Option<Suspicion> {
         let Phase::Listening { heard, is_closed } = self.phase else { return None };
-        self.false_starts.retain(|(ended, _)| now.since(*ended) < HOUR);
-        let wasted: Duration = self.false_starts.iter().map(|(_, length)| *length).sum();
-        if self.false_starts.len() >= FALSE_STARTS_PER_HOUR_MAX || wasted >= FALSE_TIME_PER_HOUR_MAX {
+        if !self.is_allowed(heard, is_closed) {
             return None;
         }
         if is_closed {
             return Some(Suspicion::ConnectionClosed);
         }
         // A line that was cut silences the cameras, too, and one that has just come back hasn't carried a heartbeat yet.
+        let suspicious_at = self.suspicious_at(heard);
+        let beat_due = suspicious_at - (SUSPICIOUS_SILENCE - HEARTBEAT_INTERVAL);
         let answered = now - probes.age;
-        let line_held = answered > heard + HEARTBEAT_INTERVAL && answered - probes.path_up_for? <= heard;
-        (line_held && now.since(heard) >= SUSPICIOUS_SILENCE).then_some(Suspicion::Silence)
+        let line_held = answered > beat_due && answered - probes.path_up_for? <= heard;
+        (line_held && now >= suspicious_at).then_some(Suspicion::Silence)
+    }
+
+    fn is_allowed(&self, heard: BootInstant, is_closed: bool) -> bool {
+        let wasted: Duration = self.false_starts.iter().map(|(_, length)| *length).sum();
+        let is_used_up =
+            self.false_starts.len() >= FALSE_STARTS_PER_HOUR_MAX || wasted >= FALSE_TIME_PER_HOUR_MAX;
+        let distrusts_silence = self.excused.len() >= EXCUSED_MAX && self.lateness_around(heard).is_some();
+        !is_used_up && (is_closed || !distrusts_silence)
+    }
+
+    /// When the silence after the heartbeat at `heard` becomes suspicious. A late host first has to catch up, and it gives a
+    /// recorder that has only just returned the time to connect for good.
+    fn suspicious_at(&self, heard: BootInstant) -> BootInstant {
+        let usual = heard + SUSPICIOUS_SILENCE;
+        let latest = heard + LATE_SILENCE_MAX;
+        let has_just_returned = self.returned_at.is_some_and(|at| heard.since(at) < LATENESS_LINGERS);
+        match self.lateness_around(heard) {
+            None => usual,
+            Some(_) if has_just_returned => latest,
+            Some(late_at) => (late_at + SUSPICIOUS_SILENCE).clamp(usual, latest),
+        }
+    }
+
+    /// When the host was last late, if that was shortly before `time`, or since.
+    fn lateness_around(&self, time: BootInstant) -> Option<BootInstant> {
+        self.late_at.filter(|late_at| time.since(*late_at) < LATENESS_LINGERS)
     }
 
     pub(super) fn begin(

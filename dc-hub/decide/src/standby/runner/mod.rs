@@ -203,12 +203,20 @@ impl StandbyRunner {
 
     /// From when [`Self::review_head_start`] has to be called, again and again, until this changes.
     pub fn head_start_due(&self) -> Option<BootInstant> {
-        if self.is_ahead_in_vain() { Some(BootInstant(0)) } else { self.head_start.due() }
+        if self.is_ahead_in_vain() {
+            return Some(BootInstant(0));
+        }
+        self.head_start.due().filter(|_| self.may_start_ahead || self.is_ahead())
     }
 
-    /// This host was behind with its work. That delays the verdict, so a head start lasts longer.
+    /// This host was behind with its work. That delays heartbeats and the verdict, so a head start begins later and lasts longer.
     pub fn handle_lateness(&mut self, late_at: BootInstant) {
         self.head_start.handle_lateness(late_at);
+    }
+
+    /// Whether a silence of the site's own recorder may be this host's own.
+    pub fn is_silence_excused(&self, now: BootInstant) -> bool {
+        self.head_start.is_silence_excused(now)
     }
 
     /// Begins or drops the head start. Streams that `is_left_out` are opened only with authority.

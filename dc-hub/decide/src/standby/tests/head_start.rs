@@ -26,6 +26,25 @@ impl Hub {
     fn review(&mut self, later: Duration) -> Option<StandbyAction> {
         self.review_with(later, &answers(1, hub(1)))
     }
+
+    /// Reviews ten times a second, and is late all the time. Returns after how long a head start began.
+    fn be_late_for(&mut self, length: Duration) -> Option<Duration> {
+        let from = self.now;
+        let mut began = None;
+        while self.now.since(from) < length {
+            self.runner.handle_lateness(self.now + ms(100));
+            if self.review(ms(100)) == both() {
+                began = Some(self.now.since(from));
+            }
+        }
+        began
+    }
+
+    fn beat_for(&mut self, length: Duration) {
+        for _ in 0..length.as_millis() / 500 {
+            assert_eq!((self.review(ms(500)), self.beat()), (None, None));
+        }
+    }
 }
 
 #[test]
@@ -85,6 +104,59 @@ fn false_starts_are_limited_in_number_and_time() {
         hub.beat();
         assert!(false_start(&mut hub));
     }
+}
+
+#[test]
+fn a_late_host_suspects_a_silence_once_it_has_caught_up_or_after_five_seconds() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    assert_eq!(hub.be_late_for(secs(1)), None);
+    assert!(hub.runner.is_silence_excused(hub.now));
+    assert_eq!((hub.review(ms(749)), hub.review(ms(1))), (None, both()));
+
+    assert_eq!(Hub::heard(Log::fleet(1)).be_late_for(secs(10)), Some(secs(5)));
+}
+
+#[test]
+fn a_host_that_was_late_gives_a_returning_recorder_time_to_connect_for_good() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    hub.now = hub.now + secs(60);
+    hub.runner.handle_lateness(hub.now);
+    for _ in 0..3 {
+        assert_eq!((hub.beat(), hub.review(secs(1)), hub.review(secs(3))), (None, None, None));
+    }
+    hub.beat();
+    assert_eq!(hub.review(ms(750)), both(), "the lateness is long past");
+}
+
+#[test]
+fn a_late_host_takes_no_answer_from_just_before_a_cut_for_a_line_that_holds() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    hub.runner.handle_lateness(hub.now + secs(5));
+    let read_late = CameraProbeResults { age: secs(4), ..answers(1, super::hub(1)) };
+    assert_eq!(hub.review_with(secs(5), &read_late), None);
+}
+
+#[test]
+fn a_late_host_makes_two_false_starts_and_leaves_the_site_its_allowance() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    let false_start = |_: &u32| {
+        let began = hub.be_late_for(secs(14)).is_some();
+        hub.beat();
+        began
+    };
+    assert_eq!((0..20).filter(false_start).count(), 2);
+
+    let mut dying = hub.runner.clone();
+    dying.handle_connection_closed();
+    assert_eq!(dying.review_head_start(hub.now, &answers(1, super::hub(1)), |_, _| false), both());
+
+    hub.beat_for(secs(13));
+    let false_start = |_: &u32| {
+        let began = hub.review(ms(750)).is_some();
+        hub.beat();
+        began
+    };
+    assert_eq!((0..20).filter(false_start).count(), 12);
 }
 
 #[test]
