@@ -10,7 +10,7 @@
 //! | `context` | what every part of a running node may use | the parts |
 //! | `facts` | what each node has last said about itself, with its age | what it means |
 //! | [`issuers`] | the nodes' issuing authorities: granting, finding and revoking them | who may join or renew |
-//! | [`load`] | whether this node keeps up | what follows from it |
+//! | [`load`] | whether this node keeps up, and the turns of footage | what a part of footage is |
 //! | [`time`] | the time that the nodes agree on | what is deleted by it |
 //! | [`positions`] | what sites and the store have seen of the control log | what follows from its loss |
 //! | `sharing` | putting what one node knows into the control log | what that is |

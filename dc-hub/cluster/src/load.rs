@@ -1,11 +1,14 @@
-//! Whether this node keeps up with its sites and their cameras.
+//! Whether this node keeps up with its sites and their cameras, and the turns that footage has to take while it doesn't.
 //!
 //! A task on each set of threads measures how late it is woken. Heartbeats, handshakes and cameras' answers wait in the same queues.
+
+mod turns;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use decide::BootInstant;
+use decide::footage_pace::LATE_AFTER;
 use parking_lot::Mutex;
 use service::workers::Workers;
 use tokio::runtime::Handle;
@@ -13,10 +16,10 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::UnixMicros;
 
 use crate::boot;
+pub use turns::TurnQueue;
+use turns::Turns;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
-/// Less than half the time that a camera has for its answer.
-const LATE_AFTER: Duration = Duration::from_millis(200);
 /// A node counts as late for this long afterwards.
 const LATE_FOR: Duration = Duration::from_secs(1);
 /// A node is overloaded once it has been late again and again for this long, until it hasn't been for this long.
@@ -29,35 +32,63 @@ const GIVE_WAY_MAX: Duration = Duration::from_secs(3);
 
 /// Clones share the measurements. One that isn't started is never late.
 #[derive(Clone, Default)]
-pub struct NodeLoad(Arc<Mutex<Lateness>>);
+pub struct NodeLoad {
+    lateness: Arc<Mutex<Lateness>>,
+    turns: Arc<Turns>,
+}
+
+/// The sets of threads through which a heartbeat passes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Threads {
+    Main,
+    Quic,
+    Quorum,
+}
 
 /// Pure.
 #[derive(Default)]
 struct Lateness {
     /// When the task on each set of threads is next due.
-    due: [Option<BootInstant>; 2],
-    spell: Option<Spell>,
+    due: [Option<BootInstant>; 3],
+    /// The longest delay since [`Self::take_lag`].
+    lag_max: Duration,
+    late: Option<Spell>,
+    holding_back: Option<Spell>,
     logged_at: Option<BootInstant>,
 }
 
-/// A time in which the node was late again and again.
+/// A time in which the node was late, or held footage back, again and again.
 #[derive(Clone, Copy)]
 struct Spell {
     first: BootInstant,
     last: BootInstant,
-    late_time: Duration,
+    /// For how much of that time it did.
+    total: Duration,
+}
+
+impl Spell {
+    /// The spell that includes the `length` before `now`. It continues the one `before` unless that is over.
+    fn including(before: Option<Self>, now: BootInstant, length: Duration) -> Self {
+        let spell = before.filter(|spell| (now - length).since(spell.last) < OVERLOADED_AFTER);
+        let spell = spell.unwrap_or(Self { first: now, last: now - length, total: Duration::ZERO });
+        let added = length.min(now.since(spell.last)).min(STALL_MAX);
+        Self { last: now, total: spell.total + added, ..spell }
+    }
+
+    fn overloaded_since(self, now: BootInstant) -> Option<BootInstant> {
+        let is_lasting = self.total >= LATE_TIME_MIN && self.last.since(self.first) >= OVERLOADED_AFTER;
+        (is_lasting && now.since(self.last) < OVERLOADED_AFTER).then_some(self.first)
+    }
 }
 
 impl Lateness {
     /// Returns a delay for the log, which gets one in [`OVERLOADED_AFTER`] at most.
-    fn handle_sample(&mut self, threads: usize, now: BootInstant) -> Option<Duration> {
-        let lag =
-            self.due[threads].replace(now + SAMPLE_INTERVAL).map_or(Duration::ZERO, |due| now.since(due));
+    fn handle_sample(&mut self, threads: Threads, now: BootInstant) -> Option<Duration> {
+        let due = self.due[threads as usize].replace(now + SAMPLE_INTERVAL);
+        let lag = due.map_or(Duration::ZERO, |due| now.since(due));
+        self.lag_max = self.lag_max.max(lag);
         if lag >= LATE_AFTER {
-            let spell = self.spell.filter(|spell| (now - lag).since(spell.last) < OVERLOADED_AFTER);
-            let spell = spell.unwrap_or(Spell { first: now, last: now - lag, late_time: Duration::ZERO });
-            let added = lag.min(now.since(spell.last)).min(STALL_MAX);
-            self.spell = Some(Spell { last: now, late_time: spell.late_time + added, ..spell });
+            self.late = Some(Spell::including(self.late, now, lag));
             if self.logged_at.is_none_or(|at| now.since(at) >= OVERLOADED_AFTER) {
                 self.logged_at = Some(now);
                 return Some(lag);
@@ -66,45 +97,106 @@ impl Lateness {
         None
     }
 
+    fn handle_holding_back(&mut self, now: BootInstant) {
+        self.holding_back = Some(Spell::including(self.holding_back, now, SAMPLE_INTERVAL));
+    }
+
+    /// The longest delay since the last call, including that of threads which are still stuck.
+    fn take_lag(&mut self, now: BootInstant) -> Duration {
+        std::mem::take(&mut self.lag_max).max(self.stuck_for(now))
+    }
+
+    fn stuck_for(&self, now: BootInstant) -> Duration {
+        self.due.iter().flatten().map(|due| now.since(*due)).max().unwrap_or_default()
+    }
+
     fn late_at(&self, now: BootInstant) -> Option<BootInstant> {
-        let is_stuck = self.due.iter().flatten().any(|due| now.since(*due) >= LATE_AFTER);
-        if is_stuck { Some(now) } else { self.spell.map(|spell| spell.last) }
+        if self.stuck_for(now) >= LATE_AFTER { Some(now) } else { self.late.map(|spell| spell.last) }
+    }
+
+    fn late_since(&self, now: BootInstant) -> Option<BootInstant> {
+        self.late?.overloaded_since(now)
     }
 
     fn overloaded_since(&self, now: BootInstant) -> Option<BootInstant> {
-        let spell = self.spell.filter(|spell| now.since(spell.last) < OVERLOADED_AFTER)?;
-        (spell.late_time >= LATE_TIME_MIN && spell.last.since(spell.first) >= OVERLOADED_AFTER)
-            .then_some(spell.first)
+        [self.late, self.holding_back].into_iter().filter_map(|spell| spell?.overloaded_since(now)).min()
+    }
+}
+
+/// Measures one set of threads. Once it is dropped, they no longer count as stuck.
+struct Gauge {
+    load: NodeLoad,
+    threads: Threads,
+}
+
+impl Gauge {
+    async fn run(self) {
+        loop {
+            let now = boot();
+            let lag = self.load.lateness.lock().handle_sample(self.threads, now);
+            if let Some(lag) = lag {
+                tracing::info!(
+                    ?lag,
+                    "this node is late, so it slows footage down and waits longer before it votes for a takeover"
+                );
+            }
+            if self.threads == Threads::Main {
+                self.load.pace_footage(now);
+            }
+            tokio::time::sleep(SAMPLE_INTERVAL).await;
+        }
+    }
+}
+
+impl Drop for Gauge {
+    fn drop(&mut self) {
+        self.load.lateness.lock().due[self.threads as usize] = None;
     }
 }
 
 impl NodeLoad {
     /// Measures the present runtime, and that of QUIC.
     pub fn start(quic: &Handle, workers: &Workers) -> Self {
-        let (load, runtimes) = (Self::default(), [Handle::current(), quic.clone()]);
-        for (threads, runtime) in runtimes.into_iter().enumerate() {
-            let load = load.clone();
-            let name = ["delay of the main threads", "delay of QUIC's threads"][threads];
+        let load = Self::default();
+        let measured = [
+            ("delay of the main threads", Threads::Main, Handle::current()),
+            ("delay of QUIC's threads", Threads::Quic, quic.clone()),
+        ];
+        for (name, threads, runtime) in measured {
+            let gauge = Gauge { load: load.clone(), threads };
             workers.spawn_until_shutdown(name, |_| async move {
-                let _ = AbortOnDropHandle::new(runtime.spawn(load.measure(threads))).await; // a panic has been logged
+                let _ = AbortOnDropHandle::new(runtime.spawn(gauge.run())).await; // a panic has been logged
             });
         }
         load
     }
 
-    async fn measure(self, threads: usize) {
-        loop {
-            let lag = self.0.lock().handle_sample(threads, boot());
-            if let Some(lag) = lag {
-                tracing::info!(?lag, "this node is late, so it waits longer before it votes for a takeover");
-            }
-            tokio::time::sleep(SAMPLE_INTERVAL).await;
+    /// Also measures the runtime of the deciding core, for as long as that exists. Standbys learn of heartbeats through it.
+    pub fn measure_quorum(&self, runtime: &Handle) {
+        runtime.spawn(Gauge { load: self.clone(), threads: Threads::Quorum }.run());
+    }
+
+    fn pace_footage(&self, now: BootInstant) {
+        let lag = self.lateness.lock().take_lag(now);
+        if self.turns.handle_sample(now, lag) {
+            self.lateness.lock().handle_holding_back(now);
         }
+    }
+
+    /// Returns a queue for the parts of one sender.
+    pub fn turn_queue(&self) -> TurnQueue {
+        TurnQueue::new(self.turns.clone())
     }
 
     /// When it was last late; now if it is stuck.
     pub fn late_at(&self) -> Option<BootInstant> {
-        self.0.lock().late_at(boot())
+        self.lateness.lock().late_at(boot())
+    }
+
+    /// When it was last late or held footage back. Both can delay the heartbeats that share a connection with footage.
+    pub fn behind_at(&self) -> Option<BootInstant> {
+        let lateness = self.lateness.lock();
+        lateness.late_at(boot()).max(lateness.holding_back.map(|spell| spell.last))
     }
 
     pub fn is_late(&self) -> bool {
@@ -116,9 +208,15 @@ impl NodeLoad {
         self.late_at().is_some_and(|at| boot().since(at) < OVERLOADED_AFTER)
     }
 
+    /// Whether it has been late again and again for some seconds, so that its probes say little about cameras.
+    pub fn keeps_being_late(&self) -> bool {
+        self.lateness.lock().late_since(boot()).is_some()
+    }
+
+    /// Since when it keeps being late, or keeps holding footage back so as not to be.
     pub fn overloaded_since(&self) -> Option<UnixMicros> {
         let now = boot();
-        self.0.lock().overloaded_since(now).map(|since| wire::clock::wall() - now.since(since))
+        self.lateness.lock().overloaded_since(now).map(|since| wire::clock::wall() - now.since(since))
     }
 
     /// For work that heartbeats should overtake. It waits while the node is late, but for a few seconds at most.
@@ -139,7 +237,9 @@ mod tests {
         let (mut lateness, mut now) = (Lateness::default(), BootInstant(1_000_000));
         for lag in [&0].into_iter().chain(lags_ms) {
             now = now + SAMPLE_INTERVAL + Duration::from_millis(*lag);
-            (0..2).for_each(|threads| _ = lateness.handle_sample(threads, now));
+            for threads in [Threads::Main, Threads::Quic] {
+                lateness.handle_sample(threads, now);
+            }
         }
         (lateness, now)
     }
@@ -158,10 +258,27 @@ mod tests {
     }
 
     #[test]
+    fn a_node_that_keeps_up_only_by_holding_footage_back_is_overloaded_but_not_late() {
+        let mut lateness = Lateness::default();
+        let mut now = BootInstant(1_000_000);
+        let mut overloaded_after = |samples: u32| {
+            for _ in 0..samples {
+                now = now + SAMPLE_INTERVAL;
+                lateness.handle_holding_back(now);
+            }
+            lateness.overloaded_since(now).is_some()
+        };
+        assert_eq!([overloaded_after(20), overloaded_after(40)], [false, true]);
+        assert_eq!((lateness.late_at(now), lateness.late_since(now)), (None, None));
+        assert_eq!(lateness.overloaded_since(now + OVERLOADED_AFTER), None);
+    }
+
+    #[test]
     fn a_delay_is_logged_at_once_and_then_every_five_seconds() {
         let (mut lateness, began) = after(&[150]);
         let second = Duration::from_secs(1);
-        let logged = (1..=12).filter(|n| lateness.handle_sample(0, began + second * *n).is_some());
+        let logged =
+            (1..=12).filter(|n| lateness.handle_sample(Threads::Main, began + second * *n).is_some());
         assert_eq!(Vec::from_iter(logged), [1, 6, 11]);
     }
 

@@ -7,7 +7,7 @@
 //!
 //! Start reading at [`control`]: its `apply` checks every command. [`quorum`] proposes those commands,
 //! [`detector`] decides when a silent recorder counts as failed, and [`standby`] decides what a standby
-//! records. [`moves`] gives the sites of a lost node to others.
+//! records. [`moves`] gives the sites of a lost node to others, and [`footage_pace`] slows footage down at a node that is late.
 //!
 //! It must not know how cameras are spoken to, how commands travel, or how the log reaches consensus.
 
@@ -18,6 +18,7 @@ pub mod epoch;
 pub mod evidence;
 pub mod expiry;
 pub mod fence;
+pub mod footage_pace;
 pub mod heartbeat;
 pub mod ids;
 pub mod moves;

@@ -351,6 +351,14 @@ impl SiteRegistry {
         self.0.lock().complete_since.get(site).copied()
     }
 
+    /// Whether the site's last heartbeat named a stream that it receives, but can't write to its disk.
+    pub fn has_unwritten_footage(&self, site: &SiteId) -> bool {
+        let unwritten = [proto::RecordingState::DiskFull, proto::RecordingState::DiskFailed]
+            .map(recorder::recording::virtual_server::state_name);
+        let is_unwritten = |stream: &StreamState| unwritten.contains(&stream.state);
+        self.0.lock().sites.get(site).is_some_and(|state| state.cameras.iter().any(is_unwritten))
+    }
+
     pub fn set_missing_segments(&self, site: &SiteId, count: u64) {
         if let Some(state) = self.0.lock().sites.get_mut(site) {
             state.missing_segments = Some(count);

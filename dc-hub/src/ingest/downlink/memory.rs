@@ -23,6 +23,8 @@ const ARRIVAL_MAX: Duration = Duration::from_secs(60);
 const WINDOW_MIB_MIN: u32 = 4;
 /// Waiting parts of one connection for which the window is enlarged.
 const WAITING_MAX: usize = 64;
+/// Room for a heartbeat.
+const NUDGE_BYTES: u32 = 2 << 10;
 
 /// The memory for data from sites. Clones share it.
 #[derive(Clone, Debug)]
@@ -252,6 +254,13 @@ impl Window {
         Some(WindowExtension { window: self, _place: place, _unread: unread })
     }
 
+    /// Lets the sender write a little more, also if the window is full. What is read later pays that back.
+    pub(super) fn nudge(&self) {
+        let size = self.size.lock();
+        self.connection.set_receive_window(VarInt::from_u32((*size << 20) + NUDGE_BYTES));
+        self.connection.set_receive_window(VarInt::from_u32(*size << 20));
+    }
+
     fn resize(&self, resize: impl FnOnce(u32) -> u32) {
         let mut size = self.size.lock();
         *size = resize(*size);
@@ -270,5 +279,55 @@ pub(super) struct WindowExtension<'a> {
 impl Drop for WindowExtension<'_> {
     fn drop(&mut self) {
         self.window.resize(|size| size - 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hub_fixtures::authority::Authority;
+    use tokio::task::JoinSet;
+    use tokio::time::timeout;
+    use wire::transport::{Protocol, QuicHandle, bind_hub_endpoint, connect_node, quic_config};
+
+    use super::*;
+    use crate::ingest::downlink::transport_settings;
+
+    const PATIENCE: Duration = Duration::from_secs(20);
+
+    #[tokio::test]
+    async fn a_nudge_lets_a_heartbeat_through_a_window_that_unread_footage_has_filled() {
+        let authority = Authority::generate();
+        let settings = transport_settings();
+        let quic: QuicHandle = tokio::runtime::Handle::current().into();
+        let [hub, sender] = ["hub-1", "hub-2"].map(|name| authority.hub(name));
+        let config = quic_config(&sender, Protocol::Node, &settings).unwrap();
+        let [hub, sender] = [hub, sender].map(|identity| {
+            bind_hub_endpoint(([127, 0, 0, 1], 0).into(), &identity, &settings, &quic).unwrap()
+        });
+        let dial = connect_node(&sender, config, (Some("hub-1"), hub.local_addr().unwrap()), PATIENCE);
+        let (at_hub, at_sender) = tokio::join!(async { hub.accept().await.unwrap().await }, dial);
+        let at_hub = at_hub.unwrap();
+        let at_sender = at_sender.unwrap();
+        let window = Window::open(&MemoryPools::new(1 << 20, 1), &at_hub);
+        let mut footage = JoinSet::new();
+        for _ in 0..4 * WINDOW_MIB_MIN {
+            let mut stream = at_sender.open_uni().await.unwrap();
+            footage.spawn(async move { stream.write_all(&vec![0; 2 << 20]).await });
+        }
+        let (mut beats, _acks) = at_sender.open_bi().await.unwrap();
+        // It is a task like the others, since a runtime polls its main future last.
+        let beating = tokio::spawn(async move {
+            let beat = [0; 500];
+            while timeout(Duration::from_millis(200), beats.write_all(&beat)).await.is_ok() {
+                tokio::task::yield_now().await;
+            }
+            for _ in 0..10 {
+                window.nudge();
+                let written = timeout(PATIENCE, beats.write_all(&beat)).await;
+                written.expect("the footage has taken the room").unwrap();
+                tokio::task::yield_now().await;
+            }
+        });
+        beating.await.unwrap();
     }
 }

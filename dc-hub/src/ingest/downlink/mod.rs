@@ -27,6 +27,7 @@ mod session;
 mod session_locks;
 mod site_connection;
 mod site_events;
+mod turns;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

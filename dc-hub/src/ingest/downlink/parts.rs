@@ -20,16 +20,16 @@ use wire::limits::UNFINISHED_MIB;
 use wire::{LedgerId, OriginKind, SegmentNumber, UnixMicros, frame, proto};
 
 use super::memory::Reservation;
-use super::previews;
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
+use super::{previews, turns};
 
 /// How long a part may arrive before the message that offers its ledger.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Parts of one stream that wait for the journal's sync at the same time.
 const UNSYNCED_PARTS_MAX: usize = 64;
 /// Smaller parts arrive in a few packets.
-const LARGE_PART_BYTES: usize = 16 << 10;
+pub(super) const LARGE_PART_BYTES: usize = 16 << 10;
 /// A stream that isn't read for this long must not use up the connection's window.
 const UNREAD_MAX: Duration = Duration::from_millis(20);
 /// How often a waiting part looks for room among the unfinished segments.
@@ -42,8 +42,10 @@ const TOO_SLOW: VarInt = VarInt::from_u32(1);
 pub(super) async fn accept(peer: Arc<SiteConnection>, turn: SessionLock) -> anyhow::Result<()> {
     let (backlog, mut outcomes) = Backlog::new(peer.downlink.vault.clone(), turn);
     let (backlog, mut streams) = (Arc::new(backlog), JoinSet::new());
+    let mut nudging = pin!(turns::keep_heartbeats_coming(&peer));
     loop {
         tokio::select! {
+            never = &mut nudging => match never {},
             stream = peer.connection.accept_uni() => {
                 let stream = stream.context("accept data stream")?;
                 streams.spawn(read(peer.clone(), backlog.clone(), stream));
@@ -85,7 +87,7 @@ async fn read(
 
 type Reader = frame::Reader<quinn::RecvStream>;
 
-/// Receives the next part, after reserving memory for it, and returns it if it belongs in the journal. `None` if the stream has
+/// Receives the next part, once it has its turn and memory, and returns it if it belongs in the journal. `None` if the stream has
 /// ended, or was stopped because the part took too long to arrive while others need the memory.
 async fn receive(
     peer: &Arc<SiteConnection>,
@@ -93,6 +95,7 @@ async fn receive(
     mut reader: Reader,
 ) -> anyhow::Result<Option<(Reader, Option<VerifiedPart>)>> {
     let Some(bytes) = reader.next_len().await.context("read part")? else { return Ok(None) };
+    turns::await_turn(peer, bytes).await;
     let memory = reserve(peer, bytes).await?;
     let reading = read_part(peer.clone(), reader, memory, bytes);
     // Each packet wakes the reader, which costs least on the thread that has received it.

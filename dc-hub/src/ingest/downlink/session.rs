@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use archive::LedgerSender;
 use takeover::heartbeats;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinSet;
 use wire::session::disk_contents::DiskContents;
 use wire::session::hub::Peer;
@@ -50,6 +50,7 @@ impl Session {
         let (stored, to_session) = mpsc::channel(STORED_QUEUE_SIZE);
         let memory = downlink.memory.share(sender.host.as_deref().unwrap_or(sender.site.as_str()));
         let window = Window::open(&downlink.memory, connection);
+        let turns = downlink.load.turn_queue();
         let peer = Arc::new(SiteConnection {
             downlink,
             site: sender.site.clone(),
@@ -65,6 +66,8 @@ impl Session {
             stored,
             memory,
             window,
+            turns,
+            large_part_waits: Notify::new(),
             keys_when_dropped: tokio::sync::SetOnce::new(),
         });
         let mut tasks = JoinSet::new();

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use archive::LedgerSender;
-use tokio::sync::mpsc;
+use cluster::load::TurnQueue;
+use tokio::sync::{Notify, mpsc};
 use vault::salvage::UnfinishedLimit;
 use wire::session::disk_contents::DiskContents;
 use wire::session::hub::Peer;
@@ -45,6 +46,9 @@ pub(super) struct SiteConnection {
     /// For parts on their way to the disk.
     pub(super) memory: Arc<SenderMemory>,
     pub(super) window: Window,
+    /// Its parts that wait while this node is short of time.
+    pub(super) turns: TurnQueue,
+    pub(super) large_part_waits: Notify,
     /// How many keys the hub had when it first couldn't open a part.
     pub(super) keys_when_dropped: tokio::sync::SetOnce<usize>,
 }

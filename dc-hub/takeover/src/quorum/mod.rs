@@ -153,6 +153,7 @@ impl Quorum {
         let main = tokio::runtime::Handle::current();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let runtime = runtime.context("create the runtime of the deciding core")?;
+        ports.load.measure_quorum(runtime.handle());
         let (worker, node) = (node.workers.add("takeover decisions"), node.clone());
         let run = move || {
             let run = task::run(node, host, ports, (history, cameras, shown, sites), main);

@@ -22,7 +22,8 @@ impl ControlStreamTask {
         let has_sent_entries = self.missing_entries.is_none();
         let sender = ConnectedSender { by: &peer.sender, current: peer.origin, has_sent_entries };
         for tail in self.stalls.due(wire::clock::now(), vault.unfinished_segments_of(&peer.sender)) {
-            if salvage_stalled_segment(vault, sender, &tail).await {
+            // The rest of the segment may be among the parts that this node makes wait.
+            if !peer.turns.is_waiting() && salvage_stalled_segment(vault, sender, &tail).await {
                 self.handle_salvaged(&tail);
             }
         }

@@ -98,7 +98,7 @@ fn overload(node: &HubNode) -> Option<Problem> {
     let (name, since) = (&node.name, node.report.as_ref()?.overloaded_since_us?);
     let (what, why) = (
         format!("node {name} is overloaded"),
-        "it is late with heartbeats and with its questions to cameras",
+        "it is behind with its work, and puts heartbeats and questions to cameras before footage",
     );
     Some(Problem::new(Kind::NodeOverloaded, name, what, why).since(since).of_node(name))
 }
