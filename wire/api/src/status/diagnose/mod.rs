@@ -16,8 +16,8 @@ mod settings;
 mod store;
 #[cfg(test)]
 mod tests;
+mod unprotected;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use wire::UnixMicros;
@@ -57,7 +57,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     problems.extend(deletions::all(hub, now));
     problems.extend(approvals::all(hub));
     problems.extend(cases::all(&hub.nodes));
-    problems.extend(protection(hub));
+    problems.extend(protection(hub, now));
     problems.extend(hub.limits.iter().filter_map(super::LimitUse::problem));
     problems.extend(detectors::at_hub(hub));
     for (site, gateways) in &hub.gateways {
@@ -256,21 +256,14 @@ fn without_detector(site: &str, stream: &str) -> Problem {
     Problem::about(Kind::SentWithoutDetector, &name, what, "no detector of its camera works")
 }
 
-fn protection(hub: &HubStatus) -> Vec<Problem> {
+fn protection(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (name, exposed) in &hub.new_passwords {
         let what = format!("the cameras of site {name} need new passwords");
         let why = format!("{} is revoked and may know them", exposed.nodes.join(", "));
         problems.push(Problem::about(Kind::NewPasswords, name, what, &why));
     }
-    let reported = hub.nodes.iter().flat_map(|node| &node.report).flat_map(|report| &report.unprotected);
-    let unprotected: BTreeSet<_> = hub.unprotected.keys().chain(reported).map(String::as_str).collect();
-    for (name, camera) in hub.standby_cameras.iter().filter(|(_, camera)| camera.needs_attention) {
-        if name.split_once('/').is_none_or(|(site, _)| !unprotected.contains(site)) {
-            let what = format!("camera {name} is {}", camera.description);
-            problems.push(Problem::about(Kind::StandbyFails, name, what, ""));
-        }
-    }
+    problems.extend(unprotected::cameras(hub, now));
     for (name, camera) in &hub.standby_cameras {
         let Some(loss) = camera.frame_loss else { continue };
         let what = format!("camera {name} loses {} of its frames at its standby", loss.percent());
