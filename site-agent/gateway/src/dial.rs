@@ -23,7 +23,7 @@ use wire::dial::{
 };
 use wire::discover::{ADDRESSES_MAX, Discovery, DnsConfig, HubAddress};
 use wire::gateway::NODES_MAX;
-use wire::text::{excerpt, format_error_chain};
+use wire::text::{excerpt_within, format_error_chain};
 use wire::transport::{self, Destination, HubDialer, Protocol, Proxy, TransportSettings, explain};
 
 use crate::known_time::KnownTime;
@@ -37,6 +37,8 @@ use crate::uplink::Uplink;
 /// A shorter session counts as a refusal, so that the next attempt waits longer.
 const SESSION_MIN: Duration = Duration::from_secs(5);
 const NEW_NODES_INTERVAL: Duration = Duration::from_millis(250);
+/// The length of a failure in the log. It has room for what a proxy and the direct way have both answered.
+const FAILURE_BYTES_MAX: usize = 600;
 
 /// Resolves names in the background until it is dropped.
 struct Resolver {
@@ -296,7 +298,7 @@ struct FailureLog {
 
 impl FailureLog {
     fn warn(&mut self, node: Option<&str>, why: &str) {
-        let why = excerpt(why);
+        let why = excerpt_within(why, FAILURE_BYTES_MAX);
         if why != self.last {
             tracing::warn!(node, why, "no connection to a hub node; trying again");
             self.last = why;

@@ -25,6 +25,7 @@ pub fn merge(running: &SiteConfig, mut new: SiteConfig) -> (SiteConfig, KeysRequ
         "host": hosts,
         "compatibility.release": release,
     });
+    new.proxy.clone_from(&running.proxy); // open connections share its login
     (new, restart)
 }
 

@@ -42,6 +42,9 @@ impl Reloader {
     fn apply(&self, mut read: SiteConfig) -> anyhow::Result<KeysRequiringRestart> {
         read.use_login_history(&self.login_history);
         let running = self.config.now();
+        if let (Some(proxy), Some(new)) = (&running.proxy, &read.proxy) {
+            proxy.adopt_login(new);
+        }
         let (config, needs_restart) = merge(&running, read);
         let identity = match &self.identity {
             Some(current) => {

@@ -1,6 +1,6 @@
 //! Where a hub node is dialled: at an address, through a web proxy, or both.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use super::proxy::{Detour, Proxy, is_this_machine};
@@ -9,6 +9,8 @@ use crate::discover::HubAddress;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Destination {
     Direct(SocketAddr),
+    /// Like `Direct`, with the host name for which the address was found.
+    Named(SocketAddr, String),
     /// TCP goes through the proxy if it doesn't get to the address directly.
     Either(SocketAddr, Detour),
     /// This machine can't resolve the name.
@@ -35,14 +37,20 @@ impl Destination {
                 HubAddress::Fixed { host, port } => detour(host, *port).filter(|_| place == 0),
                 HubAddress::Srv(_) => detour(&address.ip().to_string(), address.port()),
             };
-            detour.map_or(Self::Direct(*address), |detour| Self::Either(*address, detour))
+            match (detour, hub) {
+                (Some(detour), _) => Self::Either(*address, detour),
+                (None, HubAddress::Fixed { host, .. }) if host.parse::<IpAddr>().is_err() => {
+                    Self::Named(*address, host.clone())
+                }
+                (None, _) => Self::Direct(*address),
+            }
         };
         addresses.iter().enumerate().map(destination).collect()
     }
 
     pub fn address(&self) -> Option<SocketAddr> {
         match self {
-            Self::Direct(address) | Self::Either(address, _) => Some(*address),
+            Self::Direct(address) | Self::Named(address, _) | Self::Either(address, _) => Some(*address),
             Self::Proxied(_) => None,
         }
     }
@@ -50,13 +58,13 @@ impl Destination {
     pub fn detour(&self) -> Option<&Detour> {
         match self {
             Self::Either(_, detour) | Self::Proxied(detour) => Some(detour),
-            Self::Direct(_) => None,
+            Self::Direct(_) | Self::Named(..) => None,
         }
     }
 
     pub fn port(&self) -> u16 {
         match self {
-            Self::Direct(address) | Self::Either(address, _) => address.port(),
+            Self::Direct(address) | Self::Named(address, _) | Self::Either(address, _) => address.port(),
             Self::Proxied(detour) => detour.port(),
         }
     }

@@ -14,6 +14,8 @@ use crate::time::UnixMicros;
 pub(super) struct RevocationVerifier {
     pub(super) chain: Arc<dyn ServerCertVerifier>,
     pub(super) identity: Identity,
+    /// The name that the certificate must have instead of the one in the hello.
+    pub(super) required_name: Option<ServerName<'static>>,
 }
 
 impl ServerCertVerifier for RevocationVerifier {
@@ -31,6 +33,7 @@ impl ServerCertVerifier for RevocationVerifier {
             let starts = intermediates.iter().chain([end_entity]).filter_map(|cert| issued(cert).ok());
             now = now.max(UnixTime::since_unix_epoch(starts.max().unwrap_or_default().since(UnixMicros(0))));
         }
+        let name = self.required_name.as_ref().unwrap_or(name);
         let verified = self.chain.verify_server_cert(end_entity, intermediates, name, ocsp, now)?;
         self.identity.revoked_issuers().borrow().check(end_entity, intermediates)?;
         Ok(verified)

@@ -1,6 +1,7 @@
 //! Real handshakes over loopback with certificates made on the spot, and the files they come in.
 
 mod fallback;
+mod proxy;
 mod relay;
 mod restart;
 mod runtime;

@@ -15,10 +15,12 @@ use std::sync::Arc;
 use quinn::crypto::rustls::QuicClientConfig;
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::sign::SingleCertAndKey;
+use rustls_pki_types::ServerName;
 
 use super::certificate_time::CertificateTime;
 use super::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TlsError, provider};
 use super::identity::Identity;
+use super::names::HUB_NAME;
 use super::revocation_verifier::RevocationVerifier;
 use crate::time::UnixMicros;
 
@@ -47,22 +49,35 @@ pub(super) fn client_config(identity: &Identity, protocol: Protocol) -> Result<Q
         Protocol::Node => HUB_ALPN,
         Protocol::Relay => RELAY_ALPN,
     };
-    let mut config = caller(identity, name)?;
+    let mut config = caller(identity, name, None)?;
     if let Protocol::Gateway { earliest } = protocol {
         config.time_provider = Arc::new(CertificateTime { earliest, is_node: false });
     }
     Ok(QuicClientConfig::try_from(config)?)
 }
 
-/// The same without QUIC.
-pub(super) fn caller(identity: &Identity, protocol: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
+/// The same without QUIC. It accepts any node of the hub and nobody else, whatever host the hello names.
+pub(super) fn caller_over_tcp(
+    identity: &Identity,
+    protocol: &[u8],
+) -> Result<rustls::ClientConfig, TlsError> {
+    let any_node =
+        ServerName::try_from(HUB_NAME).map_err(|error| rustls::Error::General(error.to_string()))?;
+    caller(identity, protocol, Some(any_node))
+}
+
+fn caller(
+    identity: &Identity,
+    protocol: &[u8],
+    required_name: Option<ServerName<'static>>,
+) -> Result<rustls::ClientConfig, TlsError> {
     let time = CertificateTime::of_caller(identity);
     let mut config = rustls::ClientConfig::builder_with_details(provider(), Arc::new(time))
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_root_certificates(identity.roots())
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified_key())));
     let chain = WebPkiServerVerifier::builder_with_provider(identity.roots(), provider()).build()?;
-    let verifier = RevocationVerifier { chain, identity: identity.clone() };
+    let verifier = RevocationVerifier { chain, identity: identity.clone(), required_name };
     config.dangerous().set_certificate_verifier(Arc::new(verifier));
     config.alpn_protocols = vec![protocol.to_vec()];
     config.resumption = Resumption::disabled();

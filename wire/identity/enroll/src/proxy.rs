@@ -45,7 +45,7 @@ impl ProxyOption {
         if self.proxy.is_some() || (setting.is_none() && detour.is_some()) {
             let (file, url) = (proxy::joined_file(config), chosen.as_ref().map(|proxy| proxy.url()));
             let name = file.file_name().context("the configuration needs a file name")?;
-            installer.add(name, &format!("{}\n", url.map_or("none", |url| url.reveal())))?;
+            installer.add(name, &format!("{}\n", url.as_ref().map_or("none", |url| url.reveal())))?;
             if let Some(url) = url {
                 let file = file.display();
                 eprintln!(

@@ -87,7 +87,7 @@ mod tests {
             let env: Vec<_> = env.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
             let Noted { value, notes } = implied(&config, &env);
             let used = value.filter(|proxy| proxy.detour("hub.test", 7443).is_some());
-            (used.map(|proxy| proxy.url().host.clone()).unwrap_or_default(), notes.concat())
+            (used.map(|proxy| proxy.url().host).unwrap_or_default(), notes.concat())
         };
         assert_eq!(read(&[("http_proxy", "other:1")]), (String::new(), String::new()));
         std::fs::write(folder.path().join("site.proxy"), "http://joined:1\n").unwrap();

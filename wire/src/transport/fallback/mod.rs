@@ -71,7 +71,9 @@ impl HubDialer<'_> {
     ) -> Result<HubConnection, ConnectError> {
         let destination: Destination = destination.into();
         let address = match &destination {
-            Destination::Direct(address) | Destination::Either(address, _) => *address,
+            Destination::Direct(address)
+            | Destination::Named(address, _)
+            | Destination::Either(address, _) => *address,
             Destination::Proxied(detour) => return Box::pin(self.through_proxy(node, detour, timeout)).await,
         };
         let attempt = Attempt { dialer: *self, node, destination, address, timeout };

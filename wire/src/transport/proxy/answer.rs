@@ -57,6 +57,9 @@ fn login_refusal(headers: &[httparse::Header<'_>]) -> Refusal {
 }
 
 impl Refusal {
+    /// The proxy wants a login by Basic, or rejects the one that it has got.
+    pub(super) const LOGIN: Self = Self::Status(407);
+
     /// Whether asking again at once would change nothing.
     pub(super) fn is_by_rule(self) -> bool {
         matches!(self, Self::OtherLogin(_) | Self::Status(400..=499))

@@ -1,8 +1,11 @@
 //! Opens TCP connections to the hub through a web proxy, with `CONNECT` (RFC 9110, 9.3.6).
 //!
 //! The proxy is asked for the hub by name, since its rules usually list names, and since a shop may have no other DNS.
+//! All connections of a daemon share one [`Proxy`], and with it one `budget` of refused logins.
 
 mod answer;
+mod budget;
+mod turns;
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -15,11 +18,14 @@ use input::proxy::{ProxyUrl, is_excepted};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use super::egress::Egress;
 use crate::clock;
 use crate::discover::{ADDRESSES_MAX, DnsConfig, HubAddress};
 use crate::race::{NEXT_ADDRESS_DELAY, race};
+use budget::LoginBudget;
+use turns::Turns;
 
 pub use answer::{Answer as ProxyAnswer, Refusal as ProxyRefusal};
 
@@ -37,15 +43,29 @@ pub struct ProxyError {
 
 #[derive(Debug)]
 pub struct Proxy {
-    url: ProxyUrl,
     no_proxy: String,
-    /// Those within [`REFUSAL_LIFETIME`].
-    refusals: Mutex<Vec<(Instant, ProxyError)>>,
+    account: Mutex<Account>,
+    turns: Turns,
+}
+
+/// A proxy's URL with its login, and what the proxy has answered to that login.
+#[derive(Debug)]
+struct Account {
+    url: ProxyUrl,
+    budget: LoginBudget,
+    /// The refusals within [`REFUSAL_LIFETIME`] that the budget doesn't count.
+    refusals: Vec<(Instant, ProxyError)>,
+}
+
+impl Account {
+    fn new(url: ProxyUrl) -> Self {
+        Self { url, budget: LoginBudget::default(), refusals: Vec::new() }
+    }
 }
 
 impl PartialEq for Proxy {
     fn eq(&self, other: &Self) -> bool {
-        (&self.url, &self.no_proxy) == (&other.url, &other.no_proxy)
+        self.url() == other.url() && self.no_proxy == other.no_proxy
     }
 }
 
@@ -54,11 +74,25 @@ impl Eq for Proxy {}
 impl Proxy {
     /// `no_proxy` lists the hosts for which it isn't used, as the environment variable does.
     pub fn new(url: ProxyUrl, no_proxy: &str) -> Arc<Self> {
-        Arc::new(Self { url, no_proxy: no_proxy.to_owned(), refusals: Mutex::default() })
+        Arc::new(Self {
+            no_proxy: no_proxy.to_owned(),
+            account: Mutex::new(Account::new(url)),
+            turns: Turns::default(),
+        })
     }
 
-    pub fn url(&self) -> &ProxyUrl {
-        &self.url
+    pub fn url(&self) -> ProxyUrl {
+        self.account.lock().url.clone()
+    }
+
+    /// Takes over the login of `new`, unless that is another proxy. A login that differs is tried at once.
+    pub fn adopt_login(&self, new: &Self) {
+        let url = new.url();
+        let mut account = self.account.lock();
+        if account.url.host == url.host && account.url.port == url.port && account.url.login() != url.login()
+        {
+            *account = Account::new(url);
+        }
     }
 
     /// `None` for this machine, and for a host that is excepted.
@@ -84,6 +118,11 @@ pub struct Detour {
 }
 
 impl Detour {
+    /// The name or address that the proxy is asked for. IPv6 addresses have no brackets.
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+
     pub fn port(&self) -> u16 {
         self.port
     }
@@ -93,23 +132,27 @@ impl Detour {
         self.host.parse::<IpAddr>().is_err()
     }
 
-    /// Returns a connection whose next byte is the host's.
+    /// Returns a connection whose next byte is the host's. `limit` applies to each step: reaching the proxy, waiting for earlier
+    /// requests with the same login, and its answer.
     pub async fn open(&self, egress: &Egress, limit: Duration) -> Result<TcpStream, ProxyError> {
-        if let Some(refusal) = self.recent_refusal() {
-            return Err(refusal);
+        let silence = || self.error(format!("it didn't answer within {limit:?}"));
+        self.check_not_refused()?;
+        let stream = timeout(limit, self.reach_proxy(egress)).await.map_err(|_| silence())??;
+        let request = async { timeout(limit, self.ask(stream)).await.map_err(|_| silence())? };
+        match self.proxy.url().login().is_some() {
+            true => self.proxy.turns.run(&self.target(), limit, request).await.ok_or_else(silence)?,
+            false => request.await,
         }
-        let asked = tokio::time::timeout(limit, self.ask(egress)).await;
-        asked.unwrap_or_else(|_| Err(self.error(format!("it didn't answer within {limit:?}"))))
     }
 
     pub(super) async fn proxy_address(&self, limit: Duration) -> Result<SocketAddr, ProxyError> {
-        let found = tokio::time::timeout(limit, self.proxy_addresses()).await.ok().transpose()?;
+        let found = timeout(limit, self.proxy_addresses()).await.ok().transpose()?;
         let first = found.and_then(|addresses| addresses.first().copied());
         first.ok_or_else(|| self.error(format!("its name isn't found within {limit:?}")))
     }
 
     async fn proxy_addresses(&self) -> Result<Vec<SocketAddr>, ProxyError> {
-        let url = &self.proxy.url;
+        let url = self.proxy.url();
         if let Ok(ip) = url.host.parse() {
             return Ok(vec![SocketAddr::new(ip, url.port)]);
         }
@@ -117,18 +160,24 @@ impl Detour {
         found.map_err(|why| self.error(format!("its name isn't found ({why})")))
     }
 
-    async fn ask(&self, egress: &Egress) -> Result<TcpStream, ProxyError> {
+    async fn reach_proxy(&self, egress: &Egress) -> Result<TcpStream, ProxyError> {
         let mut attempts = Vec::new();
         for address in self.proxy_addresses().await?.into_iter().take(ADDRESSES_MAX) {
             attempts.push(egress.connect(address));
         }
-        let mut stream = race(attempts, NEXT_ADDRESS_DELAY).await.map_err(|failures| {
+        race(attempts, NEXT_ADDRESS_DELAY).await.map_err(|failures| {
             let why = failures.first().map(ToString::to_string).unwrap_or_default();
             self.error(format!("it can't be reached ({why})"))
-        })?;
+        })
+    }
+
+    async fn ask(&self, mut stream: TcpStream) -> Result<TcpStream, ProxyError> {
+        // Another request may have been refused while this one has waited.
+        self.check_not_refused()?;
+        let url = self.proxy.url();
         let broken = |error: std::io::Error| self.error(format!("the connection to it broke ({error})"));
-        stream.write_all(self.request().as_bytes()).await.map_err(broken)?;
-        // A TLS server is silent until it is greeted, so this can't read beyond the proxy's answer.
+        stream.write_all(self.request(&url).as_bytes()).await.map_err(broken)?;
+        // A TLS or HTTP server is silent until it is greeted, so this can't read beyond the proxy's answer.
         let mut received = Vec::with_capacity(512);
         loop {
             if stream.read_buf(&mut received).await.map_err(broken)? == 0 {
@@ -136,31 +185,57 @@ impl Detour {
             }
             match ProxyAnswer::read(&received) {
                 ProxyAnswer::Incomplete => {}
-                ProxyAnswer::Connected => return Ok(stream),
-                ProxyAnswer::Refused(refusal) => return Err(self.refused(refusal)),
+                ProxyAnswer::Connected => {
+                    self.proxy.account.lock().budget.note_connected(&self.target());
+                    return Ok(stream);
+                }
+                ProxyAnswer::Refused(refusal) => return Err(self.refused(&url, refusal)),
             }
         }
     }
 
-    fn request(&self) -> String {
+    fn request(&self, url: &ProxyUrl) -> String {
         let target = self.target();
-        let login = self.proxy.url.login().map(|login| BASE64_STANDARD.encode(login));
+        let login = url.login().map(|login| BASE64_STANDARD.encode(login));
         let login = login.map(|login| format!("Proxy-Authorization: Basic {login}\r\n")).unwrap_or_default();
         format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\nUser-Agent: holdfast\r\n{login}\r\n")
     }
 
-    fn refused(&self, refusal: ProxyRefusal) -> ProxyError {
-        let error = self.error(refusal.explain(self.proxy.url.login().is_some(), self.port));
-        if refusal.is_by_rule() {
-            self.proxy.refusals.lock().push((clock::now(), error.clone()));
+    /// Remembers the refusal of a request with the login of `url`, unless that has been replaced meanwhile.
+    fn refused(&self, url: &ProxyUrl, refusal: ProxyRefusal) -> ProxyError {
+        let has_login = url.login().is_some();
+        let error = self.error(refusal.explain(has_login, self.port));
+        let mut account = self.proxy.account.lock();
+        if account.url != *url || !refusal.is_by_rule() {
+            return error;
         }
-        error
+        if has_login && refusal == ProxyRefusal::LOGIN {
+            account.budget.note_refused(&self.target(), clock::now());
+        } else {
+            account.refusals.push((clock::now(), error.clone()));
+        }
+        drop(account);
+        self.check_not_refused().err().unwrap_or(error)
     }
 
-    fn recent_refusal(&self) -> Option<ProxyError> {
-        let (mut refusals, target) = (self.proxy.refusals.lock(), self.target());
-        refusals.retain(|(at, _)| at.elapsed() < REFUSAL_LIFETIME);
-        refusals.iter().find(|(_, error)| error.target == target).map(|(_, error)| error.clone())
+    /// Fails with an earlier refusal, if the proxy must not be asked again yet.
+    fn check_not_refused(&self) -> Result<(), ProxyError> {
+        let target = self.target();
+        let mut account = self.proxy.account.lock();
+        account.refusals.retain(|(at, _)| at.elapsed() < REFUSAL_LIFETIME);
+        if let Some((_, error)) = account.refusals.iter().find(|(_, error)| error.target == target) {
+            return Err(error.clone());
+        }
+        let Some(wait) = account.budget.wait(&target, clock::now()) else { return Ok(()) };
+        drop(account);
+        let refusal = ProxyRefusal::LOGIN.explain(true, self.port);
+        let wait = match wait.as_secs() {
+            seconds @ ..60 => format!("{seconds} s"),
+            seconds => format!("{} min", seconds / 60),
+        };
+        Err(self.error(format!(
+            "{refusal}; correct them, or they are tried again after {wait}, to avoid a lock-out"
+        )))
     }
 
     fn target(&self) -> String {
@@ -168,12 +243,12 @@ impl Detour {
     }
 
     fn error(&self, why: String) -> ProxyError {
-        ProxyError { proxy: self.proxy.url.to_string(), target: self.target(), why }
+        ProxyError { proxy: self.proxy.url().to_string(), target: self.target(), why }
     }
 }
 
 impl fmt::Display for Detour {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} through the proxy {}", self.target(), self.proxy.url)
+        write!(f, "{} through the proxy {}", self.target(), self.proxy.url())
     }
 }

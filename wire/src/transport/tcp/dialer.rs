@@ -1,4 +1,7 @@
 //! Connects to hub nodes over TCP: directly if that works, and otherwise through the proxy, if there is one.
+//!
+//! The TLS hello names the host that was dialled, since proxies and firewalls decide by that name what they inspect. The
+//! certificate is checked for [`HUB_NAME`] all the same.
 
 use std::io;
 use std::net::SocketAddr;
@@ -34,7 +37,7 @@ pub struct TcpDialer {
 
 impl TcpDialer {
     pub fn new(identity: &Identity) -> Result<Self, TlsError> {
-        tls::caller(identity, ALPN)?; // fails early if the identity is invalid
+        tls::caller_over_tcp(identity, ALPN)?; // fails early if the identity is invalid
         Ok(Self { identity: identity.clone(), egress: Egress::default() })
     }
 
@@ -60,7 +63,7 @@ impl TcpDialer {
         address: SocketAddr,
         limit: Duration,
     ) -> Result<(String, TcpConnection), TcpError> {
-        let (node, stream) = self.directly(RELAY_ALPN, address, limit).await?;
+        let (node, stream) = self.directly(RELAY_ALPN, address, HUB_NAME, limit).await?;
         let (socket, second) = (SockRef::from(stream.0.get_ref().0), Duration::from_secs(1));
         let probes = socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(second).with_interval(second));
         probes
@@ -77,14 +80,16 @@ impl TcpDialer {
         limit: Duration,
     ) -> Result<(String, TcpConnection), TcpError> {
         let (address, detour) = match destination {
-            Destination::Direct(address) => return self.directly(protocol, *address, limit).await,
+            Destination::Direct(address) => return self.directly(protocol, *address, HUB_NAME, limit).await,
+            Destination::Named(address, host) => return self.directly(protocol, *address, host, limit).await,
             Destination::Proxied(detour) => {
                 let dialled = Box::pin(self.through(protocol, detour, limit)).await;
                 return dialled.map_err(|why| TcpError::Proxy { why, direct: None });
             }
             Destination::Either(address, detour) => (*address, detour),
         };
-        let mut direct = Box::pin(self.directly(protocol, address, limit));
+        let host = if detour.is_by_name() { detour.host() } else { HUB_NAME };
+        let mut direct = Box::pin(self.directly(protocol, address, host, limit));
         let mut proxied = Box::pin(async {
             sleep(PROXY_DELAY).await;
             self.through(protocol, detour, limit).await
@@ -107,9 +112,10 @@ impl TcpDialer {
         &self,
         protocol: &[u8],
         address: SocketAddr,
+        host: &str,
         limit: Duration,
     ) -> Result<(String, TcpConnection), TcpError> {
-        let shake = async { self.shake_hands(protocol, self.egress.connect(address).await?).await };
+        let shake = async { self.shake_hands(protocol, host, self.egress.connect(address).await?).await };
         let stream = with_timeout(address, limit, shake).await?;
         self.named(stream).map_err(|source| TcpError::Names { address, source })
     }
@@ -121,7 +127,7 @@ impl TcpDialer {
         limit: Duration,
     ) -> Result<(String, TcpConnection), String> {
         let stream = detour.open(&self.egress, limit).await.map_err(|error| error.to_string())?;
-        let why = match timeout(limit, self.shake_hands(protocol, stream)).await {
+        let why = match timeout(limit, self.shake_hands(protocol, detour.host(), stream)).await {
             Ok(Ok(stream)) => {
                 tracing::debug!("connected to {detour}");
                 return self.named(stream).map_err(|error| format!("{detour}: {error}"));
@@ -132,12 +138,19 @@ impl TcpDialer {
         Err(format!("{detour}: {why}; if the proxy inspects TLS, have it except the hub"))
     }
 
-    async fn shake_hands(&self, protocol: &[u8], stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+    /// If `host` is an IP address, the hello names nothing, so a proxy goes by the address that it was asked for.
+    async fn shake_hands(
+        &self,
+        protocol: &[u8],
+        host: &str,
+        stream: TcpStream,
+    ) -> io::Result<TlsStream<TcpStream>> {
         if protocol == TUNNEL_ALPN {
             tunnel::limit_unsent(&stream)?;
         }
-        let name = ServerName::try_from(HUB_NAME).map_err(io::Error::other)?;
-        let config = tls::caller(&self.identity, protocol).map_err(io::Error::other)?;
+        let name = ServerName::try_from(host.to_owned()).or_else(|_| ServerName::try_from(HUB_NAME));
+        let name = name.map_err(io::Error::other)?;
+        let config = tls::caller_over_tcp(&self.identity, protocol).map_err(io::Error::other)?;
         TlsConnector::from(Arc::new(config)).connect(name, stream).await
     }
 
