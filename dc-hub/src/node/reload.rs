@@ -30,7 +30,7 @@ impl Reloader {
     fn apply(&self, read: HubConfig) -> anyhow::Result<KeysRequiringRestart> {
         let running = self.config.now();
         if let (Some(store), Some(new)) = (&running.store, &read.store) {
-            store.adopt_access_key(new);
+            store.adopt_credentials(new);
         }
         let (config, needs_restart) = merge(&running, read);
         let identity = startup::node_identity(&config).map_err(|error| anyhow!(error))?;

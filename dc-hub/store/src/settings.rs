@@ -9,7 +9,9 @@ use parking_lot::RwLock;
 use serde::Deserialize;
 use service::config::check::Validator;
 use service::config::values::{Flag, Number, Text};
+use service::config::{loader, proxy};
 use url::{Host, Url};
+use wire::transport::Proxy;
 
 use crate::location::Location;
 use crate::locks::LockSettings;
@@ -53,6 +55,8 @@ pub(crate) struct S3Settings {
     pub ca: Option<PathBuf>,
     pub path_style: bool,
     pub credentials: Credentials,
+    /// The web proxy that leads to the endpoint. All clones share its login, so a reload reaches the buckets that are open.
+    pub proxy: Option<Arc<Proxy>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -114,9 +118,12 @@ impl StoreSettings {
         }
     }
 
-    /// Makes these settings, and every bucket that was opened with them, use the access key of `new`, unless that is
-    /// meant for another store.
-    pub fn adopt_access_key(&self, new: &Self) {
+    /// Makes these settings, and every bucket that was opened with them, use the access key and the proxy's login of `new`,
+    /// unless those are meant for another store or proxy.
+    pub fn adopt_credentials(&self, new: &Self) {
+        if let (Some(own), Some(proxy)) = (&self.s3.proxy, &new.s3.proxy) {
+            own.adopt_login(proxy);
+        }
         if let (Credentials::Key(own), Credentials::Key(key)) = (&self.s3.credentials, &new.s3.credentials)
             && (&self.url, &self.s3.endpoint) == (&new.url, &new.s3.endpoint)
         {
@@ -137,6 +144,7 @@ pub struct StoreSection {
     instance_credentials: Option<Flag>,
     ca: Option<Text>,
     path_style: Option<Flag>,
+    proxy: Option<Text>,
     upload_every_s: Option<Number>,
     expire_every_s: Option<Number>,
     cache_mb: Option<Number>,
@@ -201,6 +209,7 @@ impl StoreSection {
             ("store.instance_credentials", self.instance_credentials.is_some()),
             ("store.ca", self.ca.is_some()),
             ("store.path_style", self.path_style.is_some()),
+            ("store.proxy", self.proxy.is_some()),
             ("store.lock_days", self.lock_days.is_some()),
         ];
         for (key, _) in keys.into_iter().filter(|(_, is_set)| *is_set) {
@@ -217,12 +226,17 @@ impl StoreSection {
         if !path_style && endpoint.as_ref().is_some_and(is_address) {
             check.problem("store.path_style", "must be true if store.endpoint is an IP address");
         }
+        // Only the setting counts. A variable such as `https_proxy` may be meant for webhooks.
+        let proxy = self.proxy.and_then(|text| {
+            proxy::check(("store.proxy", Some(text)), &Vec::from_iter(loader::environment()), check)
+        });
         S3Settings {
             endpoint,
             region: region.unwrap_or_else(|| REGION.to_owned()),
             ca: self.ca.map(|text| check.path("store.ca", Some(text), "store-ca.pem")),
             path_style,
             credentials,
+            proxy,
         }
     }
 

@@ -412,6 +412,7 @@ fn templates_show_the_defaults() {
     // An example, not a default.
     let full = full.replace("public_url = \"https://hub.example.com\"\n", "");
     let full = full.replace("ca = \"acme-ca.pem\"\n", "");
+    let full = full.replace("proxy = \"http://USER:PASSWORD@proxy.example.com:3128\"\n", "");
     fs::write(file.with_file_name("openid-secret"), "").unwrap();
     fs::set_permissions(file.with_file_name("openid-secret"), fs::Permissions::from_mode(0o600)).unwrap();
     let full = reload(file, &full, load_hub).unwrap();

@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use object_store::client::HttpError;
+use wire::text::format_error_chain;
+use wire::transport::ProxyError;
 
 use crate::error::StoreError;
 
@@ -27,6 +29,13 @@ pub(super) enum GaveUp {
 }
 
 impl GaveUp {
+    /// A connection has failed. If a proxy is the cause, its sentence says all.
+    pub(super) fn broken(error: &(dyn Error + 'static)) -> Self {
+        let mut causes = std::iter::successors(Some(error), |error| (*error).source());
+        let of_proxy = causes.find_map(|cause| cause.downcast_ref::<ProxyError>());
+        Self::Broken(of_proxy.map_or_else(|| format_error_chain(error), ToString::to_string))
+    }
+
     fn sort(&self, store: &str, name: &str) -> StoreError {
         let (store, why) = (store.to_owned(), shown(&self.to_string()));
         match self {

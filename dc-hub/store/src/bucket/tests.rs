@@ -62,10 +62,13 @@ async fn an_unmounted_directory_is_neither_written_nor_taken_for_empty() {
 }
 
 fn s3_settings(dir: &Path, port: u16, key: &str) -> StoreSettings {
+    settings_with(dir, key, &format!("endpoint = \"http://127.0.0.1:{port}\""))
+}
+
+fn settings_with(dir: &Path, key: &str, more: &str) -> StoreSettings {
     let file = dir.join("store.toml");
     let keys = format!("access_key_id = \"{key}\"\nsecret_access_key_file = \"secret\"");
-    fs::write(&file, format!("url = \"s3://footage/hub\"\nendpoint = \"http://127.0.0.1:{port}\"\n{keys}"))
-        .unwrap();
+    fs::write(&file, format!("url = \"s3://footage/hub\"\n{more}\n{keys}")).unwrap();
     let (mut check, section) = loader::load::<StoreSection>(&file, std::iter::empty()).into_validator();
     section.unwrap().check(&mut check).unwrap()
 }
@@ -210,8 +213,59 @@ async fn new_credentials_reach_an_open_bucket() {
     assert!(heads.try_recv().is_err(), "nothing is sent without credentials");
 
     fs::write(dir.path().join("secret"), "secret").unwrap();
-    settings.adopt_access_key(&s3_settings(dir.path(), port, "new"));
+    settings.adopt_credentials(&s3_settings(dir.path(), port, "new"));
     assert!(matches!(bucket.get("a").await, Err(StoreError::NotFound(_))));
     let head = heads.recv().unwrap();
     assert!(head.starts_with("GET /footage/hub/a ") && head.contains("Credential=new/"), "{head}");
+}
+
+/// A proxy on loopback that leads the login `anna:right` to the server at `port`. It reports the requests' first lines.
+async fn proxy_to(port: u16) -> (u16, mpsc::Receiver<String>) {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let own_port = listener.local_addr().unwrap().port();
+    let (seen, requests) = mpsc::channel();
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let mut head = String::new();
+            while !head.ends_with("\r\n\r\n") {
+                head.push(client.read_u8().await.unwrap().into());
+            }
+            let _ = seen.send(head.lines().next().unwrap().to_owned());
+            if !head.contains("Basic YW5uYTpyaWdodA==\r\n") {
+                client.write_all(b"HTTP/1.1 407 No\r\n\r\n").await.unwrap();
+                continue;
+            }
+            let mut server = tokio::net::TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+            client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
+            let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
+        }
+    });
+    (own_port, requests)
+}
+
+#[tokio::test]
+async fn a_proxy_gets_a_wrong_password_once_and_a_corrected_one_reaches_an_open_bucket() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("secret"), "secret").unwrap();
+    let (port, heads) = refusing(404, "NoSuchKey");
+    let (proxy_port, requests) = proxy_to(port).await;
+    let with_password = |password: &str| {
+        let proxy = format!("proxy = \"anna:{password}@127.0.0.1:{proxy_port}\"");
+        settings_with(dir.path(), "key", &format!("endpoint = \"http://store.invalid:9000\"\n{proxy}"))
+    };
+    let settings = with_password("wrong");
+    let bucket = Bucket::open(&settings).unwrap();
+    for _ in 0..2 {
+        let error = bucket.get("a").await.unwrap_err().to_string();
+        assert!(error.contains("can't be reached: the proxy") && error.contains("password (407)"), "{error}");
+    }
+    assert_eq!(Vec::from_iter(requests.try_iter()), ["CONNECT store.invalid:9000 HTTP/1.1"]);
+
+    settings.adopt_credentials(&with_password("right"));
+    assert!(matches!(bucket.get("a").await, Err(StoreError::NotFound(_))));
+    let head = heads.recv().unwrap();
+    assert!(head.starts_with("GET /footage/hub/a ") && head.contains("host: store.invalid:9000"), "{head}");
+    assert!(!head.to_lowercase().contains("proxy-authorization"), "{head}");
 }

@@ -1,9 +1,10 @@
-//! A store in an S3 bucket. Nothing here looks at the environment: no `AWS_*` variable and no proxy has an effect.
+//! A store in an S3 bucket. Nothing here looks at the environment: neither `AWS_*` nor `https_proxy` has an effect.
 //!
 //! | module | holds |
 //! |---|---|
 //! | `transport` | carries every request, and repeats it |
 //! | `pace` | says when (pure) |
+//! | `proxied` | leads through the proxy in `store.proxy` |
 //! | `signed` | sends the requests that `object_store` has no call for |
 //! | `upload` | checksums and locks of uploads |
 //! | `versions` | the calls for versions and their locks |
@@ -11,6 +12,7 @@
 //! | `trial` | finds out what the server really does |
 
 mod pace;
+mod proxied;
 mod rules;
 mod signed;
 mod transport;
@@ -35,12 +37,14 @@ use object_store::{
     ObjectStoreExt, RetryConfig,
 };
 use parking_lot::Mutex;
+use rustls::pki_types::CertificateDer;
 use wire::text::format_error_chain;
 use wire::time::UnixMicros;
 
 use super::{ANSWER_TIMEOUT, Backend, LISTED_MAX, Listed, OBJECT_BYTES_MAX, failure, transfer_timeout};
 use crate::error::StoreError;
 use crate::settings::{Credentials, S3Settings, SharedAccessKey, StoreSettings};
+use proxied::ProxiedClient;
 pub(super) use signed::CallError;
 use signed::{Call, Signer};
 pub use transport::patiently;
@@ -76,7 +80,7 @@ pub(super) struct S3 {
 
 impl S3 {
     pub(super) fn open(url: String, place: Place<'_>, all: &StoreSettings) -> Result<Self, StoreError> {
-        let (settings, http) = (&all.s3, Transport::over(http_client(&all.s3)?));
+        let settings = &all.s3;
         let backoff = BackoffConfig {
             init_backoff: Duration::from_millis(100),
             max_backoff: Duration::from_secs(1),
@@ -88,8 +92,7 @@ impl S3 {
             .with_virtual_hosted_style_request(!settings.path_style)
             .with_unsigned_payload(true)
             .with_disable_bulk_delete(true)
-            .with_retry(RetryConfig { backoff, max_retries: RETRIES, retry_timeout: CONNECT_TIMEOUT })
-            .with_http_connector(Connector(http.clone()));
+            .with_retry(RetryConfig { backoff, max_retries: RETRIES, retry_timeout: CONNECT_TIMEOUT });
         let of_amazon = || format!("https://s3.{}.amazonaws.com", settings.region);
         let origin =
             settings.endpoint.as_ref().map_or_else(of_amazon, |url| url.origin().ascii_serialization());
@@ -98,6 +101,8 @@ impl S3 {
             false => origin.replacen("://", &format!("://{}.", place.bucket), 1),
         };
         builder = builder.with_endpoint(if settings.path_style { &origin } else { &bucket_url });
+        let http = Transport::over(http_client(settings, &bucket_url)?);
+        builder = builder.with_http_connector(Connector(http.clone()));
         // Without credentials, the library asks the metadata service.
         let builder = match &settings.credentials {
             Credentials::Key(key) => {
@@ -234,17 +239,34 @@ pub(super) fn file_problems(settings: &S3Settings) -> Vec<(&'static str, String)
     secret.into_iter().chain(ca.map(|why| ("store.ca", why))).collect()
 }
 
-fn authorities(file: &FilePath) -> Result<Vec<reqwest::Certificate>, String> {
-    let named = |error: &dyn std::fmt::Display| format!("{} {error}", file.display());
-    let certificates =
-        input::pem::Pem::read(file).and_then(|pem| pem.certificates()).map_err(|error| named(&error))?;
-    certificates
-        .iter()
-        .map(|der| reqwest::Certificate::from_der(der).map_err(|error| named(&error)))
-        .collect()
+fn authorities(file: &FilePath) -> Result<Vec<CertificateDer<'static>>, String> {
+    let certificates = input::pem::Pem::read(file).and_then(|pem| pem.certificates());
+    certificates.map_err(|error| format!("{} {error}", file.display()))
 }
 
-fn http_client(settings: &S3Settings) -> Result<reqwest::Client, StoreError> {
+fn http_client(settings: &S3Settings, bucket_url: &str) -> Result<HttpClient, StoreError> {
+    let is_plain = settings.endpoint.as_ref().is_some_and(|endpoint| endpoint.scheme() == "http");
+    let trusted = match &settings.ca {
+        // The machine need not have any authorities then.
+        _ if is_plain => Some(Vec::new()),
+        Some(file) => {
+            Some(authorities(file).map_err(|why| StoreError::Settings(format!("store.ca: {why}")))?)
+        }
+        None => None,
+    };
+    let direct = HttpClient::new(direct_client(trusted.as_deref()).map_err(|error| tls_failure(&error))?);
+    let Some(proxy) = &settings.proxy else { return Ok(direct) };
+    let url = url::Url::parse(bucket_url)
+        .map_err(|error| StoreError::Settings(format!("{bucket_url} is no address for a store: {error}")))?;
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    let Some(detour) = proxy.detour(host, url.port_or_known_default().unwrap_or(443)) else {
+        return Ok(direct);
+    };
+    ProxiedClient::new(detour, trusted, direct).map(HttpClient::new).map_err(|error| tls_failure(&error))
+}
+
+/// Without `authorities`, the system's are trusted.
+fn direct_client(authorities: Option<&[CertificateDer<'static>]>) -> reqwest::Result<reqwest::Client> {
     // reqwest takes the process's provider. This fails only if there is one already.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let builder = reqwest::Client::builder()
@@ -254,19 +276,13 @@ fn http_client(settings: &S3Settings) -> Result<reqwest::Client, StoreError> {
         .redirect(reqwest::redirect::Policy::none())
         .http1_only()
         .connect_timeout(CONNECT_TIMEOUT);
-    let is_plain = settings.endpoint.as_ref().is_some_and(|endpoint| endpoint.scheme() == "http");
-    let builder = match &settings.ca {
-        // The machine need not have any authorities then.
-        _ if is_plain => builder.tls_certs_only([]),
-        Some(file) => builder.tls_certs_only(
-            authorities(file).map_err(|why| StoreError::Settings(format!("store.ca: {why}")))?,
-        ),
-        None => builder,
-    };
-    let failed = |error| {
-        StoreError::Settings(format!("can't set up TLS for the store: {}", format_error_chain(&error)))
-    };
-    builder.build().map_err(|error: reqwest::Error| failed(error))
+    let Some(authorities) = authorities else { return builder.build() };
+    let authorities = authorities.iter().map(|der| reqwest::Certificate::from_der(der));
+    builder.tls_certs_only(authorities.collect::<reqwest::Result<Vec<_>>>()?).build()
+}
+
+fn tls_failure(error: &(dyn std::error::Error + 'static)) -> StoreError {
+    StoreError::Settings(format!("can't set up TLS for the store: {}", format_error_chain(error)))
 }
 
 #[derive(Debug)]

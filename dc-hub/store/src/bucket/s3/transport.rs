@@ -10,7 +10,6 @@ use object_store::client::{HttpClient, HttpError, HttpErrorKind, HttpRequest, Ht
 use parking_lot::Mutex;
 use reqwest::header::{DATE, RETRY_AFTER};
 use reqwest::{Method, StatusCode};
-use wire::text::format_error_chain;
 
 use super::pace::{Attempts, Pace, Setback, asked_wait};
 use crate::bucket::failure::{self, GaveUp};
@@ -74,8 +73,8 @@ impl Lane {
 }
 
 impl Transport {
-    pub(super) fn over(http: reqwest::Client) -> HttpClient {
-        HttpClient::new(Self { http: HttpClient::new(http), reads: Lane::default(), writes: Lane::default() })
+    pub(super) fn over(http: HttpClient) -> HttpClient {
+        HttpClient::new(Self { http, reads: Lane::default(), writes: Lane::default() })
     }
 
     async fn send(&self, request: &HttpRequest) -> Result<HttpResponse, GaveUp> {
@@ -104,7 +103,7 @@ impl Transport {
 
     /// An object's content is passed on as it arrives. Any other answer is read whole, since it may turn out to be an error.
     async fn send_once(&self, request: &HttpRequest) -> Result<HttpResponse, Failed> {
-        let broken = |error: HttpError| (GaveUp::Broken(format_error_chain(&error)), Some(Setback::Break));
+        let broken = |error: HttpError| (GaveUp::broken(&error), Some(Setback::Break));
         let (mut head, body) = self.http.execute(request.clone()).await.map_err(broken)?.into_parts();
         if head.status.is_success() && asks_for_content(request) {
             return Ok(HttpResponse::from_parts(head, body));
