@@ -381,6 +381,9 @@ impl Client {
                     let message = format!("the proxy at {base} gets no answer from the daemon: {status}.");
                     return Lost::in_the_answer(message).into();
                 }
+                None if status.as_u16() == 413 => format!(
+                    "the proxy at {base} refuses so large a request: {status}. In nginx, set `client_max_body_size 0`."
+                ),
                 None => self.unexpected(&format!("{status}")),
             };
             let (coverage, is_unknown_path) =

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use api::defaults::{HUB_HTTP_LISTEN, SITE_HTTP_LISTEN};
 use enroll::address::NodeAddress;
+use enroll::client::HubUrl;
 use enroll::install::PACKAGE_FOLDER;
 use serde::Deserialize;
 use service::config::identity::CA;
@@ -12,7 +13,7 @@ use service::config::loader;
 
 pub(super) struct LocalDaemon {
     pub url: String,
-    /// The same for other machines, if a hub node knows its address.
+    /// The same for other machines, if a hub node knows its own address or that of its proxy.
     pub public_url: Option<String>,
     /// The installation's authority, if the daemon serves HTTPS.
     pub ca: Option<PathBuf>,
@@ -43,6 +44,7 @@ struct Identity {
 struct Node {
     name: Option<String>,
     address: Option<String>,
+    public_url: Option<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -58,14 +60,17 @@ pub(super) fn find() -> Option<LocalDaemon> {
         |(name, default)| {
             let config = loader::load::<Config>(&folder.join(name), loader::environment()).value?;
             let mut listen = input::address::socket(config.http.listen.as_deref().unwrap_or(default))?;
+            let is_for_this_machine = listen.ip().is_loopback();
             if listen.ip().is_unspecified() {
                 listen.set_ip(Ipv4Addr::LOCALHOST.into());
             }
             let is_https = config.http.certificate.is_some();
             let ca = is_https.then(|| folder.join(config.identity.ca.as_deref().unwrap_or(CA)));
-            let public = own_address(&config).filter(|_| is_https);
-            let public_url =
-                public.map(|own| format!("https://{}", NodeAddress { port: listen.port(), ..own }));
+            let own = own_address(&config).filter(|_| is_https);
+            let own = own.map(|own| format!("https://{}", NodeAddress { port: listen.port(), ..own }));
+            let stated = config.hub.public_url.as_ref().and_then(|url| url.parse::<HubUrl>().ok());
+            let stated = stated.map(|url| url.to_string());
+            let public_url = if is_for_this_machine { stated.or(own) } else { own.or(stated) };
             Some(LocalDaemon {
                 public_url,
                 url: format!("{}://{listen}", if is_https { "https" } else { "http" }),

@@ -12,6 +12,7 @@ use decide::NodeId;
 use decide::control::join::JoinCommand;
 use decide::control::{CommandRefusal, ControlCommand, ControlState, LogPosition};
 use enroll::address::NodeAddress;
+use enroll::client::HubUrl;
 use parking_lot::Mutex;
 use serve::{ApiError, DryRun, ErrorKind};
 use takeover::camera_lists::CameraLists;
@@ -83,11 +84,19 @@ impl JoinService {
         config.control.members.get(&config.control.node)?.address.parse().ok()
     }
 
-    /// Where other machines reach this node's API, if it serves them itself.
+    /// Where other machines reach the API: at this node if it serves them itself, and otherwise at `hub.public_url`. That may
+    /// be meant for browsers alone, so it doesn't replace an address that works.
     pub fn public_url(&self) -> Option<String> {
         let config = self.config.now();
-        let address = NodeAddress { port: config.http.listen.port(), ..self.own_address()? };
-        config.http.tls.is_some().then(|| format!("https://{address}"))
+        let listen = config.http.listen;
+        let own = self.own_address().filter(|_| config.http.tls.is_some());
+        let own = own.map(|own| format!("https://{}", NodeAddress { port: listen.port(), ..own }));
+        let is_for_others = |url: &String| url.parse::<HubUrl>().is_ok_and(|url| !url.is_loopback());
+        if !listen.ip().is_loopback() && own.as_ref().is_some_and(is_for_others) {
+            return own;
+        }
+        let stated = config.hub.public_url.as_ref().map(|url| url.origin().ascii_serialization());
+        stated.filter(is_for_others).or(own)
     }
 
     /// The hub's nodes, and those that have joined but don't vote yet.

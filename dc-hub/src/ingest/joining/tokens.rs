@@ -289,7 +289,7 @@ impl TokenDraft {
             notes.insert(0, format!("would: create a join token for {name}."));
         }
         if url.is_loopback() {
-            notes.push(format!("Other machines can't reach {url}: replace it with the hub's HTTPS address."));
+            notes.push(format!("Other machines can't reach {url}: replace it with the hub's HTTPS address, or set hub.public_url."));
         }
         let token = if dry_run.is_set() { String::new() } else { token.reveal() };
         let message = notes.join(" ");
