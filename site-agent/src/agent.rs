@@ -82,6 +82,7 @@ async fn run_until(
     let disks = agent.watch_disks()?;
     agent.restart_after_disk_recovery();
     let updates = Updates::start(update::Places::of(&reloads.1), agent.config.clone(), &agent.workers);
+    startup::watch_unusable_files(&reloads.1, &agent.config.now(), &agent.workers);
     agent.start_reloader(reloads, login_history);
     let started = wire::clock::wall();
     let handover = ModuleHandover::new(agent.config.clone(), agent.modules.clone());
@@ -161,7 +162,8 @@ async fn say_goodbye(heartbeats: &HeartbeatSender, reason: ByeReason) {
 
 /// What is needed to connect to the hub.
 struct HubAccess {
-    identity: Identity,
+    /// `None` if its files are unusable. The agent then acts as if the hub couldn't be reached.
+    identity: Option<Identity>,
     threads: QuicThreads,
     clock: Arc<HubClock>,
 }
@@ -172,13 +174,15 @@ impl HubAccess {
         if config.hub.is_none() {
             return Ok(None);
         }
-        let identity = startup::site_identity(config).map_err(anyhow::Error::msg)?;
+        let identity = config.has_usable_identity().then(|| startup::site_identity(config));
+        let identity = identity.transpose().map_err(anyhow::Error::msg)?;
         let threads = QuicThreads::start(QUIC_THREADS).context("start QUIC's threads")?;
         // Before anything is recorded, so that the first frame already has the right time.
         wire::clock::setting::begin_tracking();
         let clock = Arc::new(HubClock::load(&config.archive.dir));
-        let own = identity.clone();
-        certificates::warn_before_expiry(move || certificates::daemon_certificates(&own).into(), workers);
+        if let Some(own) = identity.clone() {
+            certificates::warn_before_expiry(move || certificates::daemon_certificates(&own).into(), workers);
+        }
         Ok(Some(Self { identity, threads, clock }))
     }
 }
@@ -219,13 +223,14 @@ impl Agent {
         let hub_holds = storage::load_hub_holds(&config, &holds);
         let partner_holds = storage::load_partner_holds(&config, &holds);
         let archive = storage::open(&config, &holds)?;
-        signing::start(&archive, &config, hub.as_ref().map(|hub| &hub.identity));
+        let identity = hub.as_ref().and_then(|hub| hub.identity.as_ref());
+        signing::start(&archive, &config, identity);
         if hub.is_none() && archive.is_index_lost() {
             storage::rebuild_index(&archive, &config.site.id).await?;
         }
         let settings = HubSettings::load(&config.archive.dir);
         let replication = Arc::new(open_replication(&settings.preview(&config), &archive));
-        let (running, identity) = (RunningConfig::new(config.clone()), hub.as_ref().map(|hub| &hub.identity));
+        let running = RunningConfig::new(config.clone());
         let camera_store =
             Arc::new(CameraStore::open(running.clone(), replication.clone(), settings, logins, identity));
         workers.keep_running("settings from the hub", camera_store.clone(), |store, _| {
@@ -233,7 +238,7 @@ impl Agent {
         });
         let cameras =
             CameraService::new(camera_store.clone(), Encryption::open(archive.clone(), running.clone()));
-        if hub.is_some() {
+        if identity.is_some() {
             cameras.accept_handover().await?;
         }
         let modules = start_modules(&running, &workers);
@@ -353,7 +358,7 @@ impl Agent {
         Ok(scrub::start(&self.archive, settings, self.scrub.clone(), &self.workers)?)
     }
 
-    /// Returns `None` if no hub is configured.
+    /// Returns `None` without a hub, or without a certificate for it.
     fn start_heartbeats(
         &self,
         server: &VirtualServer,
@@ -362,6 +367,7 @@ impl Agent {
     ) -> Option<(Arc<HeartbeatSender>, [Task; 3])> {
         let (config, hub) = (self.config.now(), self.hub.as_ref()?);
         let link = config.hub.as_ref()?;
+        let identity = hub.identity.clone()?;
         let (latest, pairs) = (self.config.clone(), self.pairs.clone());
         let retention = self.retention.clone();
         let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), self.uplink.clone())
@@ -375,7 +381,7 @@ impl Agent {
         let parts = crate::heartbeats::AgentParts {
             holds: Some(self.hub_holds.clone()),
             access_codes: Some(self.access_codes.clone()),
-            identity: Some(hub.identity.clone()),
+            identity: Some(identity),
             signer: self.archive.signer(),
             pairs: self.pairs.mailbox(),
             modules: Some(modules),
@@ -421,7 +427,7 @@ impl Agent {
         cards::start(sources, &self.workers)
     }
 
-    /// Returns `None` if no hub is configured.
+    /// Returns `None` without a hub, or without a certificate for it.
     fn start_uplink(
         &self,
         heartbeats: Arc<HeartbeatSender>,
@@ -433,7 +439,7 @@ impl Agent {
             config: self.config.clone(),
             worker: Worker::default(),
             replication: self.replication.clone(),
-            identity: hub.identity.clone(),
+            identity: hub.identity.clone()?,
             quic: hub.threads.handle(),
             archive: self.archive.clone(),
             live: self.live.clone(),
@@ -487,7 +493,7 @@ impl Agent {
     }
 
     fn identity(&self) -> Option<Identity> {
-        self.hub.as_ref().map(|hub| hub.identity.clone())
+        self.hub.as_ref()?.identity.clone()
     }
 }
 

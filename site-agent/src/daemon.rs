@@ -31,7 +31,7 @@ use serve::{
 use service::certificates::{self, Certificate};
 use service::clock::HubClock;
 use service::metrics::{Encoder, Metrics};
-use service::workers::{Task, Workers};
+use service::workers::{Task, Worker, Workers};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
@@ -55,8 +55,6 @@ const DRAIN: Duration = Duration::from_secs(5);
 
 /// Retry interval for streams whose recording could not be started.
 const START_RETRY: Duration = Duration::from_secs(10);
-/// Retry interval for opening the HTTP listener.
-const HTTP_RETRY: Duration = Duration::from_secs(5);
 /// Subfolder of the archive, and how long it is known who did what.
 const AUDIT_DIR: &str = "audit";
 const AUDIT_KEEP: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -101,7 +99,8 @@ pub struct AgentApiSources {
 }
 
 impl AgentApiSources {
-    /// Serves until the agent shuts down. Neither recording nor the forecast depends on it: if the address is in use, tries again until it is free.
+    /// Serves until the agent shuts down. Neither recording nor the forecast depends on it. While its address or certificate can't
+    /// be used, it is a failed worker in the status, and keeps trying.
     pub fn start(self) -> Task {
         let (workers, stop) = (self.workers.clone(), self.workers.shutdown_token());
         let (view, foreseen) = (Arc::new(self.view()), Arc::<ForecastCache>::default());
@@ -133,18 +132,15 @@ impl AgentApiSources {
         }
         workers.spawn_graceful("HTTP API", |worker| async move {
             while !stop.is_cancelled() {
-                match self.clone().serve(view.clone(), foreseen.clone(), stop.clone()).await {
+                match self.clone().serve(view.clone(), foreseen.clone(), &worker, stop.clone()).await {
                     Ok(()) => return,
                     Err(error) => {
                         let error = wire::text::format_error_chain(&*error);
                         tracing::error!(error, "HTTP server failed; trying again");
-                        worker.record_error(error);
+                        worker.retry(error);
                     }
                 }
-                tokio::select! {
-                    () = stop.cancelled() => {}
-                    () = tokio::time::sleep(HTTP_RETRY) => {}
-                }
+                stop.run_until_cancelled(worker.rest(Duration::ZERO)).await;
             }
         })
     }
@@ -153,12 +149,16 @@ impl AgentApiSources {
         self,
         view: Arc<BacklogPlanner>,
         foreseen: Arc<ForecastCache>,
+        worker: &Worker,
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
         let token = Token::load_or_generate(self.archive.dir())?;
         let http = self.config.now().http.clone();
         let rtsp = self.config.now().rtsp.clone().map(|settings| rtsp::Service::new(settings, http.clone()));
         let streamed = rtsp.clone();
+        let files = http.tls.clone();
+        let tls =
+            files.map(|files| serve::ReloadingCertificate::load(files.certificate, files.key)).transpose()?;
         let listener = serve::bind(http.listen).await?;
         let audit = AuditLog::open(
             self.archive.dir().join(AUDIT_DIR),
@@ -171,11 +171,8 @@ impl AgentApiSources {
                 Box::pin(audit.clone().keep_pruned())
             });
         let linked = http.clone();
-        let tls = http
-            .tls
-            .map(|files| serve::ReloadingCertificate::load(files.certificate, files.key))
-            .transpose()?;
         let address = listener.local_addr()?;
+        worker.rest(Duration::ZERO).await; // a round without a failure ends the problem
         tracing::info!(%address, token_file = %self.archive.dir().join("http-token").display(), "serving HTTP");
         let site = self.config.now().site.id.clone();
         let (status, surface) = (self.clone(), self.clone());

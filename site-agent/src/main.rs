@@ -15,7 +15,7 @@ use recorder::recording::virtual_server;
 use service::cli;
 use service::config::{ConfigProblem, ValidationResult};
 use service::signals::Signals;
-use service::startup::{report, run_all_checks, run_startup_checks};
+use service::startup::{report, run_all_checks};
 use site_agent::config::{self, SiteConfig};
 use site_agent::{agent, gateway, join, signing, startup, storage};
 
@@ -154,10 +154,7 @@ fn gateway_key(file: &Path, rotate: bool) -> anyhow::Result<()> {
 #[tokio::main]
 async fn run(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
-    let config = cli::require_valid_config(
-        file,
-        run_startup_checks(file, config::load_site(file), startup::check_machine),
-    )?;
+    let config = cli::require_valid_config(file, startup::load_for_start(file))?;
     let stop = cli::stop_or_restart_signal(&config.release.restart_signals())?;
     let reloads = Signals::listen(&config.release.reload_signals())?;
     agent::run(config, (reloads, file.to_owned()), stop).await

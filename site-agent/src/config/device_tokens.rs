@@ -178,7 +178,7 @@ fn read_secret(key: &str, file: Option<Text>, example: &str, check: &mut Validat
         Err(error) => error.to_string(),
     };
     let file = file.display();
-    check.problem(key, format!("{file} {why}; make one with `openssl rand -hex 32 > {file}`"));
+    check.unusable_file(key, format!("{file} {why}; make one with `openssl rand -hex 32 > {file}`"));
     None
 }
 

@@ -39,6 +39,7 @@ mod windows_check;
 
 use std::path::Path;
 
+use service::config::check::Validator;
 use service::config::{ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
 
@@ -67,8 +68,22 @@ pub fn load_site_with_env(
     file: &Path,
     env: impl Iterator<Item = (String, String)>,
 ) -> ValidationResult<SiteConfig> {
+    load(file, env, |_| {})
+}
+
+/// Like [`load_site`], but a certificate, key, password or token that can't be read only enters [`SiteConfig::unusable_files`].
+pub(crate) fn load_site_despite_unusable_files(file: &Path) -> ValidationResult<SiteConfig> {
+    load(file, loader::environment(), Validator::tolerate_unusable_files)
+}
+
+fn load(
+    file: &Path,
+    env: impl Iterator<Item = (String, String)>,
+    prepare: fn(&mut Validator),
+) -> ValidationResult<SiteConfig> {
     let env: Vec<_> = env.collect();
-    let (check, schema) = loader::load_with_old_keys(file, env.iter().cloned()).into_validator();
+    let (mut check, schema) = loader::load_with_old_keys(file, env.iter().cloned()).into_validator();
+    prepare(&mut check);
     match schema {
         Some(schema) => site_check::check(schema, &env, check),
         None => check.finish(None),

@@ -30,7 +30,7 @@ use super::fleet::FleetConfig;
 #[derive(Clone, Debug)]
 pub struct SiteConfig {
     pub site: SiteDetails,
-    /// The files exist if there is a hub.
+    /// The files exist if there is a hub, unless they are in `unusable_files`.
     pub identity: IdentityFiles,
     /// `None` if the site records without a hub.
     pub hub: Option<HubConnectionConfig>,
@@ -52,6 +52,8 @@ pub struct SiteConfig {
     pub pair: super::pair::PairConfig,
     pub release: Release,
     pub fleet: FleetConfig,
+    /// The files that the agent does without. Only a start tolerates any.
+    pub unusable_files: Vec<service::config::ConfigProblem>,
 }
 
 /// Another site whose cameras this machine records.
@@ -199,6 +201,11 @@ impl LoginHistory {
 }
 
 impl SiteConfig {
+    /// Whether no file of `[identity]` is known to be unusable.
+    pub fn has_usable_identity(&self) -> bool {
+        !self.unusable_files.iter().any(|problem| problem.is_in("identity"))
+    }
+
     pub fn listener(&self) -> api::status::SiteListener {
         api::status::SiteListener { address: self.http.listen, https: self.http.tls.is_some() }
     }

@@ -90,6 +90,7 @@ pub(super) fn check(
             pair,
             release,
             fleet,
+            unusable_files: check.unusable_files().to_vec(),
         })
     })();
     if let Some(config) = &mut config {

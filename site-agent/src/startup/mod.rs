@@ -1,6 +1,7 @@
 //! Checks what the agent needs from its machine; see [`service::startup`].
 
 mod cameras;
+mod unusable_files;
 
 use std::path::Path;
 
@@ -12,10 +13,12 @@ use wire::transport::Identity;
 use crate::config::SiteConfig;
 
 pub use cameras::{CheckedCameras, check_cameras};
+pub use unusable_files::load_for_start;
+pub(crate) use unusable_files::watch_unusable_files;
 
 pub fn check_machine(config: &SiteConfig) -> StartupProblems {
     let mut found = StartupProblems::default();
-    if config.hub.is_some() {
+    if config.hub.is_some() && config.has_usable_identity() {
         check_identity(&config.identity, |identity| is_of_site(config, identity), &mut found);
     }
     let dir = &config.archive.dir;

@@ -55,13 +55,22 @@ pub struct Validator {
     problems: Vec<ConfigProblem>,
     warnings: Vec<ConfigProblem>,
     secret_files: Vec<PathBuf>,
+    /// `None` if such files are problems like any other.
+    unusable_files: Option<Vec<ConfigProblem>>,
 }
 
 impl Validator {
     /// Begins with the problems that the loader found.
     pub fn new(source: ValueOrigins, problems: Vec<ConfigProblem>) -> Self {
         let folder = source.folder();
-        Self { source, folder, problems, warnings: Vec::new(), secret_files: Vec::new() }
+        Self {
+            source,
+            folder,
+            problems,
+            warnings: Vec::new(),
+            secret_files: Vec::new(),
+            unusable_files: None,
+        }
     }
 
     /// Records a problem: the configuration can't be used.
@@ -76,6 +85,24 @@ impl Validator {
         if self.warnings.len() < PROBLEMS_MAX {
             self.warnings.push(self.source.problem(key, message));
         }
+    }
+
+    /// Records that a file with a certificate or a secret can't be used, which can happen to a valid configuration.
+    pub fn unusable_file(&mut self, key: &str, message: impl Into<String>) {
+        match &mut self.unusable_files {
+            Some(tolerated) => tolerated.push(self.source.problem(key, message)),
+            None => self.problem(key, message),
+        }
+    }
+
+    /// From now on, an [unusable file](Self::unusable_file) leaves the configuration valid.
+    pub fn tolerate_unusable_files(&mut self) {
+        self.unusable_files.get_or_insert_default();
+    }
+
+    /// Returns the unusable files that were tolerated.
+    pub fn unusable_files(&self) -> &[ConfigProblem] {
+        self.unusable_files.as_deref().unwrap_or_default()
     }
 
     pub fn file(&self) -> &Path {
@@ -184,7 +211,7 @@ impl Validator {
             Ok(_) => "is not a file".to_owned(),
             Err(error) => format!("can't be read: {error}"),
         };
-        self.problem(key, format!("{} {trouble}; {how_to_get_it}", file.display()));
+        self.unusable_file(key, format!("{} {trouble}; {how_to_get_it}", file.display()));
     }
 
     /// All that were given to [`Self::warn_unless_private`] so far.

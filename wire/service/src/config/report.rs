@@ -29,6 +29,12 @@ impl ConfigProblem {
             None => Self { file: file.to_owned(), key: key.to_owned(), message },
         }
     }
+
+    /// Whether it is about a key of this section, in the file or in the environment.
+    pub fn is_in(&self, section: &str) -> bool {
+        let key = self.key.trim_start_matches(PREFIX).replace("__", ".").to_lowercase();
+        key.split('.').next() == Some(section)
+    }
 }
 
 impl fmt::Display for ConfigProblem {

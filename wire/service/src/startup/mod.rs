@@ -82,6 +82,12 @@ pub fn load_identity(files: &IdentityFiles) -> Result<Identity, IdentityError> {
     Identity::load(&files.ca, &files.certificate, &files.key)
 }
 
+/// Returns why certificate, key and authority can't be loaded, if so.
+pub fn identity_problem(config_file: &Path, files: &IdentityFiles) -> Option<ConfigProblem> {
+    let error = load_identity(files).err()?;
+    Some(ConfigProblem::with_key(config_file, key_of(&error), error.to_string()))
+}
+
 /// Checks a daemon's certificate. `check_holder` fails if it belongs to another site or node. An agent with
 /// an expired certificate still starts, because it can record.
 pub fn check_identity(
