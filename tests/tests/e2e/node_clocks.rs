@@ -327,3 +327,30 @@ fn a_single_node_is_a_year_off_with_and_without_a_store() {
         the_only_node_is_off(has_store, days);
     }
 }
+
+#[test]
+#[ignore = "long: three sites"]
+fn a_single_node_that_is_ten_minutes_off_names_its_own_clock() -> anyhow::Result<()> {
+    let cluster = Cluster::new(Layout { hubs: 1, sites: 3, one_camera: true, ..Layout::default() })?;
+    let clock = Clock::in_folder(cluster.dir(), "clock", "+10m")?;
+    clock.attach(&cluster.hubs[0])?;
+    play_in(cluster, |cluster| {
+        let await_causes = |expected: &[&str]| {
+            eventually(&format!("the causes are {expected:?}"), PATIENCE, || {
+                let problems = clock_problems(&cluster.hubs[0])?;
+                let causes = problems.iter().filter(|problem| problem["part_of"].is_null());
+                ensure!(
+                    Vec::from_iter(causes.map(|cause| cause["summary"].clone())) == expected,
+                    "{problems:#?}"
+                );
+                Ok(())
+            })
+        };
+        await_causes(&["the clock of node hub-1 is 10 min ahead"])?;
+        clock.set("-10m")?;
+        await_causes(&["the clock of node hub-1 is 10 min behind"])?;
+        clock.set("+0")?;
+        await_causes(&[])
+    });
+    Ok(())
+}
