@@ -14,6 +14,7 @@ MINUTES = {
     r"(an_update_from_|a_planted_).*_in_every_scenario$|_with_random_seeds$": 7.0,
     r"_loses_nothing_in_every_scenario$": 18.0,
     r"_in_every_scenario$|ten_minutes| e2e::guide::walk::": 12.0,
+    r"::random_devices_cost_": 5.0,
     r"^holdfast-sim|a_thousand_tamperings|a_day_of_200_cameras|a_shop_on_a_thin_line": 5.0,
     r" e2e::long::(fleet|update|arm64|containers|real_footage)::|^holdfast-bench": 3.0,
     r" e2e::(camera_setup::churn|limits|datacenter|many_dead)::": 2.0,

@@ -250,7 +250,7 @@ impl Agent {
             replication: replication.clone(),
             holds: partner_holds,
             access_codes: access_codes.clone(),
-            login_limiter: logins.hosted(),
+            devices: logins.hosted(),
             hosted: hosted.clone(),
         };
         Ok(Self {

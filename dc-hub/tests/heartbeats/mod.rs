@@ -20,7 +20,7 @@ use fixture::{Agent, Authority, FixedAuthority, Hub, any_loopback_address, until
 
 fn beat(heard: SiteMessage) -> Option<(PathId, Heartbeat)> {
     match heard {
-        SiteMessage::Heartbeat { site, path, heartbeat } => {
+        SiteMessage::Heartbeat { site, path, heartbeat, .. } => {
             assert_eq!(site.as_str(), "shop-1");
             Some((path, heartbeat))
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::settings::{FootageSettings, StreamSettings};
 use catalog::{CameraSettings, CameraTransport, Rejection};
 use input::url::has_password_parameter;
-use recorder::recording::camera::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
+use recorder::recording::camera::{AllowedAddresses, DeviceRegistry, FailedLoginLimit, OnvifClient};
 use recorder::settings::quirks::Transport;
 use recorder::settings::urls::{check_transport, onvif_url, rtsp_url};
 use recorder::settings::{Camera, Knowledge, Quirks, Stream, address_of, defaults};
@@ -132,7 +132,7 @@ fn convert(id: &str, settings: &CameraSettings) -> Result<Camera, String> {
         onvif: onvif.map(|service| Arc::new(OnvifClient::new(service.value))),
         onvif_events: false,
         addresses: AllowedAddresses::Any,
-        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
+        devices: Arc::new(DeviceRegistry::in_memory(FailedLoginLimit::Site)),
         keep: None,
         streams,
     })

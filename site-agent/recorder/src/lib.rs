@@ -2,7 +2,7 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | `source` | the way to a camera: allowed addresses, logins, RTSP and its transports |
+//! | `source` | the way to a camera: allowed addresses, what is known about each device, RTSP and its transports |
 //! | `onvif` | finds cameras and their streams, asks for keyframes, and reads their own detections |
 //! | [`settings`] | the configuration of cameras |
 //! | [`recording`] | keeps streams connected, and records them at the site or on a standby |

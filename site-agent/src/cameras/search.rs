@@ -11,7 +11,7 @@ use provision::settings::{TEXT_BYTES_MAX, to_recorder_camera};
 use recorder::recording::camera::{
     Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect,
 };
-use recorder::settings::{Camera, Credentials, address_of, defaults};
+use recorder::settings::{Camera, Credentials, DeviceIdentity, address_of, defaults};
 use service::config::Secret;
 use url::Url;
 
@@ -85,13 +85,11 @@ async fn examine(store: &CameraStore, device: Device, login: Option<&Credentials
         streams: Vec::new(),
         proposal: None,
     };
-    let offers = |serial: Option<&str>| {
-        serial.map(|serial| moved::offers(store, &found, &device.service, serial)).unwrap_or_default()
+    let offers = |identity: Option<&DeviceIdentity>| {
+        identity.map(|identity| moved::offers(store, &found, &device.service, identity)).unwrap_or_default()
     };
-    let known_serial = added.and_then(|camera| {
-        store.memory.last_device(&camera.streams.first()?.id, &camera.streams.first()?.url)
-    });
-    let moved_here = offers(known_serial.as_deref());
+    let known = added.and_then(|camera| camera.streams.first()?.last_device());
+    let moved_here = offers(known.as_ref());
     if !moved_here.is_empty() {
         return moved_here;
     }
@@ -99,9 +97,9 @@ async fn examine(store: &CameraStore, device: Device, login: Option<&Credentials
     if added.is_some_and(|camera| camera.streams.iter().all(|stream| stream.credentials.as_ref() != login)) {
         return vec![found];
     }
-    match inspect(&device.service, login, &store.login_limiter).await {
+    match inspect(&device.service, login, &store.devices).await {
         Ok(offered) if added.is_none() || offered.cameras.len() > 1 => {
-            let mut entries = offers(offered.serial.as_deref());
+            let mut entries = offers(offered.identity.as_ref());
             // A device with one camera must not be added a second time.
             if entries.is_empty() || offered.cameras.len() > 1 {
                 entries.extend(cameras_of(&found, offered, login, &config.cameras));
@@ -242,7 +240,7 @@ mod tests {
         let offered = DeviceStreams {
             service: "http://10.0.0.5/onvif".parse().unwrap(),
             model: String::new(),
-            serial: None,
+            identity: None,
             cameras,
         };
         let device = serde_json::json!({ "address": "", "service": "", "name": "NVR", "model": "", "state": "added", "detail": "", "streams": [] });

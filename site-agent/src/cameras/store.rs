@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use provision::messages::SettingsOffer;
 use provision::password;
 use provision::settings::{camera_host, to_recorder_camera};
-use recorder::recording::camera::LoginLimiter;
+use recorder::recording::camera::DeviceRegistry;
 use recorder::recording::virtual_server::{StreamStatus, StreamStatuses};
 use recorder::settings::{Camera, CameraMemory, Credentials};
 use sender::replication::ReplicationRulesWatch;
@@ -43,7 +43,7 @@ pub(super) struct SaveError(#[from] io::Error);
 
 pub struct CameraStore {
     pub(super) config: RunningConfig,
-    pub(super) login_limiter: Arc<LoginLimiter>,
+    pub(super) devices: Arc<DeviceRegistry>,
     pub(crate) memory: CameraMemory,
     pub(super) settings: HubSettings,
     /// From the start of recording on.
@@ -76,7 +76,7 @@ impl CameraStore {
         catalog.sealing_key = password::encode_sealing_key(key.sealing_key());
         let store = Self {
             config,
-            login_limiter: logins.own(),
+            devices: logins.own(),
             memory: logins.memory.clone(),
             settings,
             statuses: OnceLock::new(),
@@ -171,7 +171,7 @@ impl CameraStore {
     /// The camera has no credentials if its password can't be decrypted. Its status then asks for one.
     pub(super) fn camera(&self, id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
         let mut camera = to_recorder_camera(id, settings)?;
-        camera.attach(&self.login_limiter, &self.memory);
+        camera.attach(&self.devices, &self.memory);
         let credentials = settings.login.as_ref().and_then(|login| {
             let password = password::unseal(
                 &self.key,

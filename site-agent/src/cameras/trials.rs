@@ -167,7 +167,7 @@ async fn candidate(
         ));
     }
     check_may_leave_site(store, id, settings, purpose).await?;
-    Ok(Camera { login_limiter: Arc::new(store.login_limiter.with_budget(FailedLoginLimit::Trial)), ..camera })
+    Ok(Camera { devices: Arc::new(store.devices.with_budget(FailedLoginLimit::Trial)), ..camera })
 }
 
 /// Refuses a device whose pictures must stay at the site: under a second id they would reach the hub.

@@ -11,7 +11,9 @@ use tokio::sync::mpsc;
 use wire::UnixMicros;
 use wire::proto::{CameraAnswer, CameraProblem, CameraTrial};
 
-use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget, StreamTestRecord};
+use recorder::probe::{
+    self, CameraTester, ProbeAnswer, ProbeOutcome, ProbeResult, ProbeTarget, StreamTestRecord,
+};
 use recorder::recording::camera::CameraFailureKind;
 use recorder::settings::Camera;
 
@@ -30,7 +32,7 @@ pub(super) struct ProbeResults {
 }
 
 impl ProbeResults {
-    fn handle(&mut self, now: Instant, (camera, answer): ProbeResult<String>) {
+    fn handle(&mut self, now: Instant, camera: String, answer: Option<ProbeAnswer>) {
         let Some(answer) = answer else {
             self.answers.remove(&camera);
             return;
@@ -94,31 +96,34 @@ impl<'a> Prober<'a> {
     }
 
     pub(super) async fn run(&mut self, cameras: Vec<Camera>) -> Infallible {
-        let targets = cameras.iter().filter_map(|camera| ProbeTarget::of(camera.id.clone(), camera));
-        let targets: Vec<_> = targets.map(Arc::new).collect();
+        let targets = ProbeTarget::of_all(cameras.iter().map(|camera| (camera.id.clone(), camera)));
         let (asked, mut answers) = mpsc::channel(ASKED);
         let (pace, is_late): (_, probe::IsLate) = (Default::default(), Arc::new(|| false));
         let _probes = probe::spawn_camera_probes(&targets, &asked, &pace, &is_late);
         loop {
             tokio::select! {
-                Some((answer, _)) = answers.recv() => self.handle(&cameras, answer),
+                Some(answer) = answers.recv() => self.handle(&cameras, answer),
                 Some(()) = self.trials.finished() => {}
             }
         }
     }
 
     /// Processes a probe result, and starts a connection test if one is due.
-    fn handle(&mut self, cameras: &[Camera], answer: ProbeResult<String>) {
-        let camera = cameras.iter().find(|camera| camera.id == answer.0);
+    fn handle(&mut self, cameras: &[Camera], (id, outcome): ProbeResult<String>) {
+        // The last answer stays, but the period of reachability doesn't go on.
+        if outcome == ProbeOutcome::GaveWay {
+            return;
+        }
+        let camera = cameras.iter().find(|camera| camera.id == id);
         let stream = camera.and_then(|camera| Some((camera, camera.streams.first()?)));
         let mut results = self.results.lock();
-        if let Some((camera, stream)) = stream.filter(|_| answer.1.is_some()) {
+        if let Some((camera, stream)) = stream.filter(|_| matches!(outcome, ProbeOutcome::Answered(..))) {
             self.trials.start_test_if_due(camera, stream);
             results
                 .tried
                 .extend(self.trials.last_result(stream).map(|tried| (camera.id.clone(), tried.clone())));
         }
-        results.handle(wire::clock::now(), answer);
+        results.handle(wire::clock::now(), id, outcome.answer());
     }
 }
 
@@ -131,7 +136,7 @@ mod tests {
         let (mut probe_results, began) = (ProbeResults::default(), wire::clock::now());
         let at = |ms| began + Duration::from_millis(ms);
         let answers = |probe_results: &mut ProbeResults, ms, answer| {
-            probe_results.handle(at(ms), ("till-1".to_owned(), answer))
+            probe_results.handle(at(ms), "till-1".to_owned(), answer)
         };
         assert_eq!(probe_results.reachable_period(at(0)), None);
         answers(&mut probe_results, 0, Some(ProbeAnswer::Free));

@@ -213,7 +213,7 @@ impl SiteRecorder<'_> {
 
 fn as_recorded(mut camera: Camera, budget: FailedLoginLimit) -> Camera {
     camera.streams.truncate(1);
-    let login_limiter = Arc::new(camera.login_limiter.with_budget(budget));
+    let devices = Arc::new(camera.devices.with_budget(budget));
     // Nothing tells this machine when the other site runs its modules, so their events would be there twice.
-    Camera { login_limiter, analysis: Default::default(), ..camera }
+    Camera { devices, analysis: Default::default(), ..camera }
 }

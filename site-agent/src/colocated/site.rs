@@ -1,12 +1,14 @@
 //! What this machine does for one other site.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::status::StreamFindings;
 use archive::Archive;
 use archive::live::LiveSegments;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use recorder::recording::camera::RoomFor;
 use recorder::recording::virtual_server::{StreamStatus, StreamStatuses};
 use recorder::settings::Camera;
 use sender::replication::ReplicationRulesWatch;
@@ -20,6 +22,9 @@ use wire::{OriginId, SiteId, proto};
 use super::probes::ProbeResults;
 use crate::config::{HostedSiteConfig, When};
 use crate::heartbeats::stream_beat;
+
+/// The hub repeats a request for room with each heartbeat, so it lasts until two are missing.
+const ROOM_LEASE: Duration = Duration::from_millis(1_250);
 
 /// Why a camera is recorded. Each reason has its own run, since their footage is sent and kept differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,6 +109,17 @@ impl HostedSite {
 
     pub(super) fn all_cameras(&self) -> Vec<Camera> {
         [self.cameras(Reason::Paired), self.cameras(Reason::Listed)].concat()
+    }
+
+    /// Leaves the devices of the `turned_away` cameras to the site's own recorder. With authority, only the probes give way.
+    pub(super) fn make_room(&self, turned_away: &[String], hosting: &[proto::Hosting]) {
+        let has_authority =
+            hosting.iter().any(|order| order.site == self.site.as_str() && order.epoch.is_some());
+        let asker = if has_authority { RoomFor::Other } else { RoomFor::SiteRecorder };
+        let is_named = |camera: &&Camera| turned_away.contains(&format!("{}/{}", self.site, camera.id));
+        for device in self.all_cameras().iter().filter(is_named).filter_map(Camera::device) {
+            device.ask_for_room(asker, ROOM_LEASE);
+        }
     }
 
     pub(super) fn stream_status(&self, reason: Reason, camera: &Camera) -> Option<StreamStatus> {

@@ -78,4 +78,8 @@ impl ColocatedRecorders for HostedSites {
     fn beat(&self, hosting: &[proto::Hosting]) -> Vec<proto::ColocatedSiteReport> {
         self.now().iter().filter_map(|hosted| hosted.report(hosting)).collect()
     }
+
+    fn make_room(&self, cameras: &[String], hosting: &[proto::Hosting]) {
+        self.now().iter().for_each(|hosted| hosted.make_room(cameras, hosting));
+    }
 }

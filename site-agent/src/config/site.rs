@@ -11,7 +11,7 @@ use archive::scrub::plan::ScrubRules;
 use catalog::keep::age_at_site;
 use jiff::tz::TimeZone;
 use modules::{Module, ModuleHost};
-use recorder::recording::camera::{FailedLoginLimit, LoginLimiter};
+use recorder::recording::camera::{DeviceRegistry, FailedLoginLimit};
 use recorder::recording::virtual_server::VirtualServerContext;
 use recorder::settings::{Camera, CameraMemory, StandbySettings, Stream, standby_config};
 use sender::replication::ReplicationConfig;
@@ -160,17 +160,17 @@ pub struct ArchiveConfig {
 /// What is known of the logins, certificates and rates of all cameras: those of this site and those of other sites that are recorded here.
 #[derive(Clone, Debug)]
 pub struct LoginHistory {
-    own: Arc<LoginLimiter>,
-    hosted: Arc<LoginLimiter>,
+    own: Arc<DeviceRegistry>,
+    hosted: Arc<DeviceRegistry>,
     pub memory: CameraMemory,
 }
 
 impl LoginHistory {
-    pub fn own(&self) -> Arc<LoginLimiter> {
+    pub fn own(&self) -> Arc<DeviceRegistry> {
         self.own.clone()
     }
 
-    pub(crate) fn hosted(&self) -> Arc<LoginLimiter> {
+    pub(crate) fn hosted(&self) -> Arc<DeviceRegistry> {
         self.hosted.clone()
     }
 
@@ -188,8 +188,8 @@ impl LoginHistory {
     fn load(archive: &std::path::Path, is_agent: bool) -> Self {
         // Whoever can read this directory can also read the configuration, which contains the passwords.
         let open = |name, budget| match archive.join(name) {
-            file if is_agent || file.exists() => Arc::new(LoginLimiter::open(file, [0; 32], budget)),
-            _ => Arc::new(LoginLimiter::in_memory(budget)),
+            file if is_agent || file.exists() => Arc::new(DeviceRegistry::open(file, [0; 32], budget)),
+            _ => Arc::new(DeviceRegistry::in_memory(budget)),
         };
         let memory = archive.join("camera-memory");
         Self {

@@ -29,7 +29,7 @@ fn the_camera_configuration_round_trips_to_the_hub() {
         "who reads it says where they may be"
     );
     accepted.cameras[0].addresses = AllowedAddresses::Any;
-    accepted.cameras[0].login_limiter = config.cameras[0].login_limiter.clone();
+    accepted.cameras[0].devices = config.cameras[0].devices.clone();
     for (told, own) in accepted.cameras[0].streams.iter_mut().zip(&config.cameras[0].streams) {
         assert_eq!(told.facts(), own.facts());
         (told.knowledge, told.is_rate_stated) = (own.knowledge.clone(), own.is_rate_stated);

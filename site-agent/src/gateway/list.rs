@@ -40,7 +40,7 @@ pub(super) fn streams(
         };
         let same_device = before.filter(|before| (before.address, before.mac) == (address, mac));
         let onvif = onvif(camera, address, same_device.and_then(|before| before.onvif.as_ref()));
-        let plaintext_login = camera.login_limiter.uses_plaintext(stream);
+        let plaintext_login = camera.devices.uses_plaintext(stream);
         let certificate = if uses_tls(&stream.url) { Some(stream.facts().certificate?) } else { None };
         // Another path may be another channel of the device, with a recording of its own.
         let known = same_device.filter(|before| before.path == path).and_then(|before| before.card.as_ref());

@@ -35,6 +35,8 @@ const DETECTOR_BYTES_MAX: usize = 256 << 10;
 pub trait ColocatedRecorders: Send + Sync {
     /// One report for each site. `hosting` contains the hub's instructions for this machine.
     fn beat(&self, hosting: &[proto::Hosting]) -> Vec<proto::ColocatedSiteReport>;
+    /// These cameras, each named `site/camera`, turn their own site's recorder away. This machine may be the cause.
+    fn make_room(&self, _cameras: &[String], _hosting: &[proto::Hosting]) {}
 }
 
 /// The data sources of heartbeats.
@@ -200,6 +202,10 @@ impl HeartbeatBuilder {
         }
     }
 
+    pub(super) fn colocated_recorders(&self) -> Option<&dyn ColocatedRecorders> {
+        self.hosted.as_deref()
+    }
+
     /// The cameras that are recorded now and that a standby could record at the same time.
     pub(super) fn shared_cameras(&self) -> BTreeSet<String> {
         let recorded = |stream: &&StreamId| {
@@ -278,5 +284,6 @@ pub(crate) fn stream_beat(status: StreamStatus) -> proto::StreamBeat {
         findings: None,
         sent_without_detector: false,
         owed_entries: 0,
+        turned_away: status.observer.is_turned_away(),
     }
 }

@@ -172,6 +172,11 @@ fn handle_message(
             heartbeats.gateway.lock().handle_ack(wire::clock::now(), ack.has_gateway);
             open_path.acked(ack.number);
             heartbeats.position.note(ack.position, false);
+            if !ack.turned_away.is_empty()
+                && let Some(hosted) = heartbeats.configured().facts.colocated_recorders()
+            {
+                hosted.make_room(&ack.turned_away, &heartbeats.roster.borrow().hosting);
+            }
         }
         Kind::Standing(standing) => heartbeats.handle_standing(standing, false),
         Kind::Refuse(refuse) => bail!("the hub rejected this site: {}", refuse.detail),

@@ -5,9 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use prost::Message;
-use recorder::recording::camera::{AllowedAddresses, LoginLimiter};
+use recorder::recording::camera::{AllowedAddresses, DeviceRegistry};
 use recorder::settings::standby_config::standby_streams;
-use recorder::settings::{Camera, Knowledge, StandbyConfig, StandbyStream, Stream, StreamFacts, address_of};
+use recorder::settings::{
+    Camera, DeviceIdentity, Knowledge, Likeness, StandbyConfig, StandbyStream, Stream, StreamFacts,
+    address_of,
+};
 use wire::proto::LeftOutCause;
 use wire::seal::OpeningKey;
 use wire::{ReplicationMode, SiteId, StreamId, StreamPolicies, StreamPolicy, proto};
@@ -77,7 +80,7 @@ pub(super) struct Request<'a> {
 pub(super) struct Partner<'a> {
     pub(super) config: &'a SiteConfig,
     pub(super) serials: &'a Serials,
-    pub(super) login_limiter: &'a Arc<LoginLimiter>,
+    pub(super) devices: &'a Arc<DeviceRegistry>,
 }
 
 impl Partner<'_> {
@@ -114,8 +117,8 @@ impl Partner<'_> {
                         policy.replicate = ReplicationMode::Never;
                     }
                     plan.policies.insert(stream.id.clone(), policy);
-                    let login_limiter = self.login_limiter.clone();
-                    plan.cameras.push(Camera { login_limiter, streams: vec![stream], ..camera });
+                    let devices = self.devices.clone();
+                    plan.cameras.push(Camera { devices, streams: vec![stream], ..camera });
                 }
             }
         }
@@ -149,17 +152,21 @@ impl Partner<'_> {
     /// The same stream in this machine's configuration, under the offered names. Address and login are both its own, so
     /// that no offer can send a password elsewhere.
     ///
-    /// A device may have many channels, so its address or serial number isn't enough: the paths must be equal as well,
+    /// A device may have many channels, so its address or identity isn't enough: the paths must be equal as well,
     /// or else the names of camera and stream.
     fn counterpart(&self, offer: &Offer, offered: &Camera, stream: &Stream) -> Option<(Camera, Stream)> {
-        let serial = offer.serials.get(&offered.id).map(String::as_str);
+        let by_serial = || offer.serials.get(&offered.id).map(|serial| DeviceIdentity::of_serial(serial));
+        let wanted = stream.facts().device.or_else(by_serial);
         let (host, port) = address_of(&stream.url);
         let is_same_device = |(camera, own): &(&Camera, &Stream)| {
             let (own_host, own_port) = address_of(&own.url);
-            match serial.zip(self.serials.of(camera)) {
+            let found = own.last_device().or_else(|| self.serials.of(camera).map(DeviceIdentity::of_serial));
+            match wanted.as_ref().zip(found).map(|(wanted, found)| wanted.compare(&found)) {
+                Some(Likeness::Same) => true,
                 // Two networks may use the same addresses.
-                Some((offered, own)) => offered == own,
-                None => own_host.eq_ignore_ascii_case(host) && own_port == port,
+                Some(Likeness::Different) => false,
+                // All units of some models have one serial number.
+                Some(Likeness::SameSerial) | None => own_host.eq_ignore_ascii_case(host) && own_port == port,
             }
         };
         let all =
@@ -171,11 +178,11 @@ impl Partner<'_> {
         let (camera, own) = alike.min_by_key(|(_, own)| Reverse(likeness(own)))?;
         let facts = own.facts();
         let certificate = facts.certificate.or(stream.facts().certificate);
-        let serial = stream.facts().serial.or_else(|| facts.serial.clone());
+        let device = stream.facts().device.or_else(|| facts.device.clone());
         let stream = Stream {
             id: stream.id.clone(),
             rate_bps: stream.rate_bps,
-            knowledge: Knowledge::Told(StreamFacts { certificate, serial, rate_bps: None, ..facts }),
+            knowledge: Knowledge::Told(StreamFacts { certificate, device, rate_bps: None, ..facts }),
             ..own.clone()
         };
         let camera = Camera {

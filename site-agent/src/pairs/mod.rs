@@ -28,7 +28,7 @@ use archive::Archive;
 use archive::holds::PartnerHolds;
 use archive::retention::plan::{DeletionRules, RetentionPolicy};
 use parking_lot::Mutex;
-use recorder::recording::camera::LoginLimiter;
+use recorder::recording::camera::DeviceRegistry;
 use recorder::recording::virtual_server::StreamStatuses;
 use sender::replication::ReplicationRulesWatch;
 use service::state_file::StateFile;
@@ -59,7 +59,7 @@ pub(crate) struct PairSources {
     pub(crate) replication: Arc<ReplicationRulesWatch>,
     pub(crate) holds: PartnerHolds,
     pub(crate) access_codes: Arc<AccessCodes>,
-    pub(crate) login_limiter: Arc<LoginLimiter>,
+    pub(crate) devices: Arc<DeviceRegistry>,
     pub(crate) hosted: HostedSites,
 }
 
@@ -164,8 +164,7 @@ impl Pairs {
         let copies = state.saved.copies.iter();
         let requests: Vec<_> =
             copies.map(|copy| Request { terms: &copy.terms, offer: offer(&copy.site) }).collect();
-        Partner { config, serials: &state.saved.serials, login_limiter: &self.sources.login_limiter }
-            .plan(&requests)
+        Partner { config, serials: &state.saved.serials, devices: &self.sources.devices }.plan(&requests)
     }
 
     fn save(&self, saved: &SavedPairs, on_disk: &mut SavedPairs) -> Result<(), String> {

@@ -1,8 +1,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use recorder::recording::camera::{FailedLoginLimit, LoginLimiter};
+use recorder::recording::camera::{DeviceRegistry, FailedLoginLimit};
+use recorder::settings::{DeviceIdentity, DeviceMacs, Knowledge};
 use service::config::ValidationResult;
+use wire::gateway::MacAddress;
 use wire::proto::LeftOutCause;
 use wire::seal::OpeningKey;
 use wire::{ReplicationMode, SiteId, UnixMicros, proto};
@@ -69,10 +71,10 @@ fn partner_with(offer: proto::PartnerOffer) -> PairState {
 }
 
 fn plan_of(at_b: &PairState, b: &SiteConfig) -> Plan {
-    let login_limiter = &Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Standby));
+    let devices = &Arc::new(DeviceRegistry::in_memory(FailedLoginLimit::Standby));
     let offer = at_b.offers.get(&site("a")).and_then(|offer| offer.as_ref().ok());
     let request = Request { terms: &at_b.saved.copies[0].terms, offer };
-    Partner { config: b, serials: &at_b.saved.serials, login_limiter }.plan(&[request]).remove(0)
+    Partner { config: b, serials: &at_b.saved.serials, devices }.plan(&[request]).remove(0)
 }
 
 fn plan(a: &SiteConfig, b: &SiteConfig) -> Plan {
@@ -164,25 +166,47 @@ fn a_camera_that_both_know_is_recorded_with_the_partners_own_login() {
 }
 
 #[test]
-fn a_camera_at_two_addresses_is_matched_by_its_serial_number() {
-    let service = |host: u8| format!("http://192.0.2.{host}/onvif/device_service");
-    let at = |host: u8, password| {
-        camera("till", &format!("{host}/1"), password, &format!("onvif = \"{}\"", service(host)))
+fn a_camera_at_two_addresses_is_matched_by_its_serial_number_and_its_mac_address() {
+    // A site whose camera has this address and serial number, and a MAC address that ends so; 0 if that isn't known.
+    let site_with = |id: &str, (host, serial, mac): (u8, &str, u8)| {
+        let onvif = format!("onvif = \"http://192.0.2.{host}/onvif/device_service\"");
+        let site = config(id, &[&camera("till", &format!("{host}/1"), &format!("of-{id}"), &onvif)]);
+        let seen = (mac > 0).then_some(MacAddress([2, 0, 0, 0, 0, mac]));
+        let device = DeviceIdentity { serial: serial.to_owned(), macs: DeviceMacs { seen, stated: None } };
+        let main = &site.cameras[0].streams[0];
+        let Knowledge::Own(memory) = &main.knowledge else { panic!("a site has its own memory") };
+        memory.note_device(&main.id, &main.url, &device);
+        site
     };
-    let serials = |host, serial: &str| Serials([(service(host), serial.to_owned())].into());
-    let mut at_a = PairState::new(SavedPairs { serials: serials(5, "Acme 1"), ..Default::default() }, None);
-    let mut at_b = partner_with(offer(&mut at_a, &config("a", &[&at(5, "of-a")]), &key(1)));
-    let b = config("b", &[&at(6, "of-b")]);
-    at_b.saved.serials = serials(6, "Acme 2");
+    let a = site_with("a", (5, "Acme 1", 1));
+    for (at_b, is_the_same) in [
+        ((6, "Acme 1", 1), true),
+        ((5, "Acme 1", 0), true),
+        ((6, "Acme 2", 1), false),
+        ((5, "Acme 2", 0), false),
+        // Other units of a model whose serial numbers are all equal.
+        ((6, "Acme 1", 2), false),
+        ((5, "Acme 1", 2), false),
+        ((6, "Acme 1", 0), false),
+    ] {
+        let expected = is_the_same.then(|| format!("till/main rtsp://192.0.2.{}/1 of-b", at_b.0));
+        assert_eq!(recorded(&plan(&a, &site_with("b", at_b))), Vec::from_iter(expected), "{at_b:?}");
+    }
+}
+
+#[test]
+fn a_saved_serial_number_tells_a_camera_from_one_at_its_address_in_another_network() {
+    let service = "http://192.0.2.5/onvif/device_service";
+    let at = |password| camera("till", "5/1", password, &format!("onvif = \"{service}\""));
+    let serials = |serial: &str| Serials([(service.to_owned(), serial.to_owned())].into());
+    let mut at_a = PairState::new(SavedPairs { serials: serials("Acme 1"), ..Default::default() }, None);
+    let mut at_b = partner_with(offer(&mut at_a, &config("a", &[&at("of-a")]), &key(1)));
+    let b = config("b", &[&at("of-b")]);
+    at_b.saved.serials = serials("Acme 2");
     assert_eq!(left_out(&plan_of(&at_b, &b)), [("till", LeftOutCause::Unmatched)]);
-    at_b.saved.serials = serials(5, "Acme 2");
-    assert!(
-        plan_of(&at_b, &config("b", &[&at(5, "of-b")])).cameras.is_empty(),
-        "its address in another network"
-    );
-    at_b.saved.serials = serials(6, "Acme 1");
+    at_b.saved.serials = serials("Acme 1");
     at_b.saved.serials.update(b.all_cameras());
-    assert_eq!(recorded(&plan_of(&at_b, &b)), ["till/main rtsp://192.0.2.6/1 of-b"]);
+    assert_eq!(recorded(&plan_of(&at_b, &b)), ["till/main rtsp://192.0.2.5/1 of-b"]);
 }
 
 #[test]

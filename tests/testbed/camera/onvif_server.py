@@ -73,12 +73,18 @@ class Service:
     def open_port(self):
         return "%s:%d" % Server(self.server.server_address[0], 0, [self]).server_address[:2]
 
-    def serial(self) -> str:
+    def stated(self, what: str, usual: str) -> str:
         try:
-            with open(self.path.removesuffix(".onvif.log") + ".serial", encoding="utf-8") as file:
+            with open(self.path.removesuffix("onvif.log") + what, encoding="utf-8") as file:
                 return file.read()
         except FileNotFoundError:
-            return f"{self.spec.name}-0451"
+            return usual
+
+    def serial(self) -> str:
+        return self.stated("serial", f"{self.spec.name}-0451")
+
+    def mac(self) -> str:
+        return "02:" + hashlib.sha256(self.serial().encode()).digest()[:5].hex(":")
 
     def now(self):
         return time.time() + self.spec.onvif_ahead
@@ -142,6 +148,10 @@ class Service:
             told = "<tds:Manufacturer>Holdfast</tds:Manufacturer><tds:Model>Test Bed</tds:Model>"
             told += f"<tds:SerialNumber>{self.serial()}</tds:SerialNumber>"
             return 200, envelope(f"<tds:GetDeviceInformationResponse>{told}</tds:GetDeviceInformationResponse>")
+        if "GetNetworkInterfaces" in body:
+            told = f"<tt:Info><tt:HwAddress>{self.stated('mac', self.mac())}</tt:HwAddress></tt:Info>"
+            told = f'<tds:NetworkInterfaces token="eth0">{told}</tds:NetworkInterfaces>'
+            return 200, envelope(f"<tds:GetNetworkInterfacesResponse>{told}</tds:GetNetworkInterfacesResponse>")
         if not path.endswith(MEDIA):
             return 400, fault("ActionNotSupported", "not at this service")
         if "GetProfiles" in body:

@@ -28,8 +28,10 @@ impl MacAddress {
         })
     }
 
-    fn parse(text: &str) -> Option<Self> {
-        let bytes: Option<Vec<_>> = text.split(':').map(|byte| u8::from_str_radix(byte, 16).ok()).collect();
+    /// Reads six bytes in hex, with colons or hyphens between them.
+    pub fn parse(text: &str) -> Option<Self> {
+        let bytes: Option<Vec<_>> =
+            text.split([':', '-']).map(|byte| u8::from_str_radix(byte, 16).ok()).collect();
         bytes?.try_into().ok().map(Self)
     }
 }

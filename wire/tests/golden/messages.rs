@@ -259,6 +259,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
             findings: None,
             sent_without_detector: false,
             owed_entries: 0,
+            turned_away: false,
         }],
         unacked_segments: 3,
         unacked_bytes: 0,

@@ -60,7 +60,14 @@ pub enum PeerMessage {
     /// Which cameras of a site answer this node.
     Answers(CameraProbeResults),
     /// A heartbeat of a standby on this node.
-    Heartbeat { site: SiteId, host: HostId, heartbeat: Heartbeat },
+    Heartbeat {
+        site: SiteId,
+        host: HostId,
+        heartbeat: Heartbeat,
+        /// The cameras whose devices turn it away, so that other nodes' probes give way.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        turned_away: Vec<CameraId>,
+    },
     /// Which recorders this node hears.
     Gossip(HeartbeatGossip),
     /// From the leader: its verdict about a site, for display on other nodes.

@@ -70,6 +70,11 @@ impl TunnelDialer for GatewayDialer {
         ours.verified.list.streams.get(stream).is_some_and(|listed| listed.plaintext_login)
     }
 
+    fn passes(&self, stream: &StreamId) -> bool {
+        let list = self.gateways.site(&self.site).list;
+        list.is_some_and(|ours| ours.verified.list.streams.contains_key(stream))
+    }
+
     fn passes_replay(&self, stream: &StreamId) -> bool {
         let site = self.gateways.site(&self.site);
         let listed = site.list.as_ref().and_then(|ours| ours.verified.list.streams.get(stream));

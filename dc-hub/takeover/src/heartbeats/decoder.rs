@@ -150,6 +150,15 @@ impl HeartbeatDecoder {
         })
     }
 
+    /// The cameras of which a device turns any stream away.
+    pub fn turned_away(&self, beat: &proto::Beat) -> Vec<CameraId> {
+        let refused = beat.streams.iter().enumerate().filter(|(_, stream)| stream.turned_away);
+        let camera_of = |(at, _)| Some(self.cameras.iter().rfind(|(_, main)| *main <= at)?.0.clone());
+        let mut cameras: Vec<CameraId> = refused.filter_map(camera_of).collect();
+        cameras.dedup();
+        cameras
+    }
+
     /// Decodes what its machine reports about other sites. Invalid reports are ignored.
     pub fn colocated_reports(&self, beat: &proto::Beat, now: UnixMicros) -> Vec<ColocatedSiteReport> {
         beat.colocated

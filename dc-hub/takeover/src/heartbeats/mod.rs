@@ -11,6 +11,7 @@
 //! | `decoder` | verifies and decodes the messages of one connection (pure) |
 //! | `queue` | the bounded queue to the deciding core |
 //! | `connections` | connections for heartbeats only, over QUIC and TLS |
+//! | `turned_away` | the cameras that turn their site's recorder away (pure) |
 //! | `witness` | challenges a recorder through its site's gateway |
 //!
 //! It must not know what silence means.
@@ -20,6 +21,7 @@ mod connections;
 mod decoder;
 mod pairings;
 mod queue;
+mod turned_away;
 mod witness;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,10 +31,11 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use bytes::Bytes;
 use cluster::positions::{SitePositions, is_of_earlier_generation};
-use cluster::sites::SiteRegistry;
+use cluster::sites::{REPORTS_MAX, SiteRegistry};
 use cluster::time::NodeClock;
-use decide::PathId;
 use decide::heartbeat::{Heartbeat, ShutdownNotice};
+use decide::{CameraId, PathId};
+use parking_lot::Mutex;
 use sender::compression::MessageHistory;
 use service::metrics::Encoder;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -53,6 +56,7 @@ pub use decoder::shorten_texts;
 pub use decoder::{ColocatedSiteReport, HeartbeatDecoder, HeartbeatError};
 use pairings::PairingStream;
 pub use queue::{InboundMessageReceiver, InboundMessageSender, queue};
+use turned_away::TurnedAway;
 pub use witness::GatewayEvidence;
 pub(crate) use witness::GatewayWitness;
 use witness::WitnessedRecorders;
@@ -64,18 +68,13 @@ pub enum SiteMessage {
         site: SiteId,
         path: PathId,
         heartbeat: Heartbeat,
+        /// The cameras of which a device turns any stream away.
+        turned_away: Vec<CameraId>,
     },
     /// Its recorder is running, but a drill simulates its failure.
-    DrillHeartbeat {
-        site: SiteId,
-        path: PathId,
-        heartbeat: Heartbeat,
-    },
+    DrillHeartbeat { site: SiteId, path: PathId, heartbeat: Heartbeat },
     /// A connection of its recorder was closed without a goodbye, as happens when the process dies.
-    ConnectionLost {
-        site: SiteId,
-        origin: OriginId,
-    },
+    ConnectionLost { site: SiteId, origin: OriginId },
     /// Its machine reports what it does for other sites.
     Colocated {
         machine: SiteId,
@@ -84,23 +83,11 @@ pub enum SiteMessage {
         reports: Vec<ColocatedSiteReport>,
     },
     /// Its recorder announces its end.
-    Goodbye {
-        site: SiteId,
-        origin: OriginId,
-        goodbye: ShutdownNotice,
-    },
+    Goodbye { site: SiteId, origin: OriginId, goodbye: ShutdownNotice },
     /// One of its gateways was heard.
-    Gateway {
-        site: SiteId,
-        gateway: Arc<str>,
-        line: PathId,
-        evidence: GatewayEvidence,
-    },
+    Gateway { site: SiteId, gateway: Arc<str>, line: PathId, evidence: GatewayEvidence },
     /// It confirms its holds.
-    Holds {
-        site: SiteId,
-        digest: Digest,
-    },
+    Holds { site: SiteId, digest: Digest },
 }
 
 /// Shared by all connections that receive heartbeats.
@@ -119,6 +106,7 @@ pub struct HeartbeatService {
     lines: Arc<HeartbeatConnections>,
     camera_lists: Arc<CameraLists>,
     witnessed: Arc<WitnessedRecorders>,
+    turned_away: Arc<Mutex<TurnedAway>>,
     /// The runtime for disk access, since heartbeats may be handled on threads that must not block.
     work: Handle,
 }
@@ -145,6 +133,7 @@ impl HeartbeatService {
             lines: Arc::default(),
             camera_lists: Arc::default(),
             witnessed: Arc::default(),
+            turned_away: Arc::default(),
             work: Handle::current(),
         }
     }
@@ -317,6 +306,7 @@ impl HeartbeatService {
                 tokio::time::sleep_until(next_list.into()).await;
                 next_list = wire::clock::now() + CAMERA_LIST_INTERVAL;
             }
+            let turned_away = self.turned_away_beside(speaker.site(), &message);
             if let Some(number) = self.handle_message(speaker, message)? {
                 let has_gateway = self.witnessed.has_gateway(speaker.site());
                 let position = self.position(speaker.site()).filter(|now| told.replace(*now) != Some(*now));
@@ -329,11 +319,26 @@ impl HeartbeatService {
                     has_gateway,
                     position,
                     problems,
+                    turned_away,
                     takes_compressed: history.is_empty(),
                 };
                 write_message(send, hub_message::Kind::BeatAck(ack)).await?;
             }
         }
+    }
+
+    /// The cameras that turn their own recorder away, of the sites for which this machine may record.
+    fn turned_away_beside(&self, machine: &SiteId, message: &proto::SiteMessage) -> Vec<String> {
+        let Some(site_message::Kind::Beat(beat)) = &message.kind else { return Vec::new() };
+        let is_host = |site: &SiteId| {
+            let config = self.accepted.as_ref().and_then(|accepted| accepted.of(site));
+            config.is_some_and(|config| config.hosts.contains(machine))
+                || self.site_authority.partner_of(site).as_ref() == Some(machine)
+        };
+        let named =
+            beat.colocated.iter().take(REPORTS_MAX).filter_map(|report| SiteId::new(&report.site).ok());
+        let sites: BTreeSet<SiteId> = named.filter(is_host).collect();
+        sites.iter().flat_map(|site| self.turned_away.lock().of(wire::clock::now(), site)).collect()
     }
 
     /// Stores a site's configuration in the background, so that the disk doesn't delay heartbeats.
@@ -371,9 +376,11 @@ impl HeartbeatService {
                     self.witnessed.handle_heartbeat(&site);
                 }
                 self.modules.iter().for_each(|modules| modules.handle_heartbeat(&site));
+                let turned_away = speaker.turned_away(&beat);
+                self.turned_away.lock().note(wire::clock::now(), &site, &turned_away);
                 // In a drill the recorder counts as failed, here and at the standby.
                 self.heard.put(match beat.drilled {
-                    false => SiteMessage::Heartbeat { site, path, heartbeat: typed },
+                    false => SiteMessage::Heartbeat { site, path, heartbeat: typed, turned_away },
                     true => SiteMessage::DrillHeartbeat { site, path, heartbeat: typed },
                 });
                 // Holds can be confirmed during a drill, too.

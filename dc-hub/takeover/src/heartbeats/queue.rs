@@ -110,6 +110,7 @@ mod tests {
 
     fn beat(number: u64) -> SiteMessage {
         SiteMessage::Heartbeat {
+            turned_away: Vec::new(),
             site: SiteId::new("shop-1").unwrap(),
             path: PathId::new("wan").unwrap(),
             heartbeat: Heartbeat {

@@ -226,12 +226,12 @@ impl Task {
     fn handle_site_message(&mut self, heard: &SiteMessage) {
         let now = boot();
         match heard {
-            SiteMessage::Heartbeat { site, path, heartbeat } => {
+            SiteMessage::Heartbeat { site, path, heartbeat, turned_away } => {
                 // The site is not registered yet.
                 let Some(known) = self.state.site(site) else { return };
                 self.node.handle_heartbeat(now, site, &known.spec.home, path, heartbeat);
                 if let Some(standby) = &self.standby {
-                    standby.handle_site_recorder_heartbeat(site, heartbeat);
+                    standby.handle_site_recorder_heartbeat(site, heartbeat, turned_away);
                 }
             }
             SiteMessage::DrillHeartbeat { site, path, heartbeat } => {
@@ -317,8 +317,14 @@ impl Task {
             PeerMessage::Hint(hint) => self.node.handle_hint(boot(), from, &hint),
             PeerMessage::Answers(answers) if self.is_host_of(&answers.host, from) => {
                 self.node.handle_probe_results(boot(), &answers);
+                if let Some((standby, site)) = self.standby.as_ref().zip(self.state.site(&answers.site)) {
+                    standby.handle_answers_of_other_node(site, &answers);
+                }
             }
-            PeerMessage::Heartbeat { site, host, heartbeat } if self.is_host_of(&host, from) => {
+            PeerMessage::Heartbeat { site, host, heartbeat, turned_away } if self.is_host_of(&host, from) => {
+                self.standby
+                    .iter()
+                    .for_each(|standby| standby.handle_need_of_other_node(&site, &turned_away));
                 self.handle_standby_heartbeat(&site, &host, &heartbeat);
             }
             PeerMessage::HeadStart { site, cameras } => {
@@ -405,8 +411,10 @@ impl Task {
         // This node may not learn of decisions. Without its heartbeats the others take away its authority; it
         // keeps recording.
         if !matches!(self.node.abstain_reason(boot()), Some(AbstainReason::Disk(_))) {
-            self.peers
-                .send(Recipients::All, &PeerMessage::Heartbeat { site, host: self.host.clone(), heartbeat });
+            let turned_away =
+                self.standby.as_ref().map(|standby| standby.turned_away(&site)).unwrap_or_default();
+            let host = self.host.clone();
+            self.peers.send(Recipients::All, &PeerMessage::Heartbeat { site, host, heartbeat, turned_away });
         }
     }
 

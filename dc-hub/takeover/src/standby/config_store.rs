@@ -14,7 +14,7 @@ use decide::SiteId;
 use decide::control::{ConfigVersion, StaleSiteConfig};
 use parking_lot::Mutex;
 use prost::Message;
-use recorder::recording::camera::{FailedLoginLimit, LoginLimiter};
+use recorder::recording::camera::{DeviceRegistry, FailedLoginLimit};
 use recorder::settings::StandbyConfig;
 use recorder::settings::standby_config::InvalidStandbyConfig;
 use service::private_file;
@@ -71,7 +71,7 @@ pub struct StandbyConfigStore {
     /// Sites whose last configuration was refused for the number of its cameras.
     oversized: Mutex<BTreeSet<SiteId>>,
     /// Failed and successful logins to cameras.
-    log_ins: Arc<LoginLimiter>,
+    log_ins: Arc<DeviceRegistry>,
     kept: Mutex<BTreeMap<SiteId, StoredConfig>>,
     /// One writer at a time, so that the newest revision remains on disk.
     writing: tokio::sync::Mutex<()>,
@@ -89,7 +89,7 @@ impl StandbyConfigStore {
     ) -> Result<(Self, mpsc::Receiver<SiteStandbySpec>), StandbyConfigStoreError> {
         let io = |what| move |source| StandbyConfigStoreError::Io { what, path: dir.to_owned(), source };
         fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(io("make folder"))?;
-        let log_ins = LoginLimiter::open(
+        let log_ins = DeviceRegistry::open(
             dir.join(PASSWORDS_FILE),
             key.derive_secret(PASSWORD_HASH_CONTEXT),
             FailedLoginLimit::Standby,
@@ -263,9 +263,9 @@ impl StoredConfig {
     fn new(
         (certificate, mut accepted): (UnixMicros, StandbyConfig),
         addresses: &CameraAddressPolicy,
-        log_ins: &Arc<LoginLimiter>,
+        log_ins: &Arc<DeviceRegistry>,
     ) -> Self {
-        accepted.cameras.iter_mut().for_each(|camera| camera.login_limiter = log_ins.clone());
+        accepted.cameras.iter_mut().for_each(|camera| camera.devices = log_ins.clone());
         let unmapped = Arc::new(accepted.clone());
         addresses.apply(&mut accepted);
         let version = ConfigVersion { certificate, revision: accepted.revision };
@@ -293,7 +293,7 @@ fn checked(
     certificate: UnixMicros,
     configuration: &proto::Configuration,
 ) -> Result<(UnixMicros, StandbyConfig), StandbyConfigStoreError> {
-    Ok((certificate, StandbyConfig::from_proto(site, configuration)?.without_multicast()))
+    Ok((certificate, StandbyConfig::from_proto(site, configuration)?.seen_from_hub()))
 }
 
 fn read(

@@ -13,6 +13,7 @@
 //! | `protection` | whether each camera could be recorded by the standby | |
 //! | `recorders` | records the cameras of one site | why |
 //! | `route`, `routes` | the ways to a site's cameras: direct, and through each gateway | what is recorded |
+//! | `full_devices` | the answers of cameras whose devices have no connection for a probe (pure) | |
 //! | `route_choice` | which of them a camera uses (pure) | |
 //! | `uplink_governor` | how much of the site's line the streams may take (pure) | which streams |
 //! | `round_trips` | a route's round trip, and whether it has a queue (pure) | |
@@ -24,6 +25,7 @@
 
 mod cards;
 mod config_store;
+mod full_devices;
 mod head_starts;
 mod modules;
 pub mod protection;
@@ -44,9 +46,9 @@ use archive::Archive;
 use archive::live::LiveSegments;
 use cluster::boot;
 use cluster::load::NodeLoad;
-use decide::control::{BitsPerSecond, ControlState};
-use decide::evidence::CameraProbeResults;
-use decide::heartbeat::Heartbeat;
+use decide::control::{BitsPerSecond, ControlState, SiteRecord};
+use decide::evidence::{CameraProbeResult, CameraProbeResults};
+use decide::heartbeat::{CameraState, Heartbeat};
 use decide::standby::{LostCameras, StandbyRunnerSettings, StreamRole};
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
 use parking_lot::Mutex;
@@ -120,6 +122,8 @@ struct SiteHandle {
     signs: watch::Sender<RecorderSigns>,
     stalled: StalledCameras,
     protection: BTreeMap<CameraId, CameraProtection>,
+    /// The cameras whose devices turn this node's recordings away.
+    turned_away: Vec<CameraId>,
 }
 
 /// What this node has last noticed of a site's own recorder.
@@ -129,6 +133,12 @@ struct RecorderSigns {
     heartbeat: Option<(BootInstant, LostCameras)>,
     /// The cameras of which that heartbeat reported nothing new.
     stalled: Vec<CameraId>,
+    /// Those that it reported as refused, whatever the reason.
+    refused: Vec<CameraId>,
+    /// Those of which a device turns any stream away.
+    turned_away: Vec<CameraId>,
+    /// The cameras to which the standby on another node gets no connection, and when it last said so.
+    needed_elsewhere: Option<(BootInstant, Vec<CameraId>)>,
     /// Since that heartbeat.
     closed_at: Option<BootInstant>,
     /// When it last ran according to a gateway, if that is after the other two.
@@ -162,14 +172,44 @@ impl StandbyHost {
     }
 
     /// This node has received a heartbeat of the site's own recorder.
-    pub fn handle_site_recorder_heartbeat(&self, site: &SiteId, heartbeat: &Heartbeat) {
+    pub fn handle_site_recorder_heartbeat(
+        &self,
+        site: &SiteId,
+        heartbeat: &Heartbeat,
+        turned_away: &[CameraId],
+    ) {
+        let refused = heartbeat.cameras.iter().filter(|report| report.state == CameraState::Refused);
         if let Some(handle) = self.shared.sites.lock().get_mut(site) {
             handle.signs.send_replace(RecorderSigns {
                 heartbeat: Some((boot(), LostCameras::of(heartbeat))),
                 stalled: handle.stalled.update(boot(), &heartbeat.cameras),
+                refused: refused.map(|report| report.camera.clone()).collect(),
+                turned_away: turned_away.to_vec(),
                 ..RecorderSigns::default()
             });
         }
+    }
+
+    /// Another node has reported which of a site's cameras answer it. If it is the site's standby, it may lack the others because
+    /// of this node's probes.
+    pub fn handle_answers_of_other_node(&self, site: &SiteRecord, answers: &CameraProbeResults) {
+        let is_lacking = |camera: &&CameraId| answers.cameras.get(*camera) != Some(&CameraProbeResult::Free);
+        if site.candidate() == Some(&answers.host) {
+            let lacking: Vec<CameraId> = site.cameras.keys().filter(is_lacking).cloned().collect();
+            self.handle_need_of_other_node(&answers.site, &lacking);
+        }
+    }
+
+    /// The site's standby on another node gets no connection to these cameras.
+    pub fn handle_need_of_other_node(&self, site: &SiteId, cameras: &[CameraId]) {
+        if !cameras.is_empty() {
+            self.note_signs(site, |signs| signs.needed_elsewhere = Some((boot(), cameras.to_vec())));
+        }
+    }
+
+    /// The cameras that this node tries to record for a site, and whose devices turn it away.
+    pub fn turned_away(&self, site: &SiteId) -> Vec<CameraId> {
+        self.shared.sites.lock().get(site).map(|handle| handle.turned_away.clone()).unwrap_or_default()
     }
 
     /// A connection of the site's own recorder was closed as when its process dies.
@@ -234,6 +274,7 @@ async fn supervise(shared: Arc<Shared>, mut states: watch::Receiver<Arc<ControlS
                     signs,
                     stalled: StalledCameras::default(),
                     protection: BTreeMap::new(),
+                    turned_away: Vec::new(),
                 },
             );
             drop(sites);

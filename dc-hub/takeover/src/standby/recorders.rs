@@ -48,6 +48,8 @@ pub(super) struct Recorders {
     pub(super) line: Arc<SiteLine>,
     /// Whether this host has authority over the site.
     took_over: bool,
+    /// The cameras that have refused the site's own recorder, as of its last heartbeat.
+    pub(super) refused_at_site: Vec<CameraId>,
     /// What runs on each camera now; nothing on the others.
     analyses: BTreeMap<String, Analysis>,
     server: Option<VirtualServer>,
@@ -81,6 +83,7 @@ impl Recorders {
             options,
             site,
             took_over: false,
+            refused_at_site: Vec::new(),
             line: Arc::default(),
             analyses: BTreeMap::new(),
             server: None,
@@ -319,14 +322,28 @@ impl Recorders {
         }
     }
 
-    /// Limits login attempts to this host's share. If a colocated host uses the same password, none is left
-    /// for this one. The camera has only the recorded stream, so that its modules watch that.
+    /// This host's share of the failed logins at a camera. Authority adds one, unless a colocated host uses the same password, or
+    /// the site has used up its own share.
+    pub(super) fn login_budget(&self, accepted: &StandbyConfig, camera: &str) -> FailedLoginLimit {
+        let is_refused = self.refused_at_site.iter().any(|refused| refused.local() == camera);
+        match self.took_over && accepted.hosts.is_empty() && !is_refused {
+            true => FailedLoginLimit::Takeover,
+            false => FailedLoginLimit::Standby,
+        }
+    }
+
+    /// The cameras whose recordings are turned away by their devices.
+    pub(super) fn turned_away(&self) -> Vec<CameraId> {
+        let is_turned_away =
+            |id: &&CameraId| self.status(id).is_some_and(|status| status.observer.is_turned_away());
+        self.cameras.keys().filter(is_turned_away).cloned().collect()
+    }
+
+    /// The camera has only the recorded stream, so that its modules watch that.
     fn as_recorded(&self, accepted: &StandbyConfig, camera: &Camera, stream: &Stream) -> Camera {
-        let is_alone = accepted.hosts.is_empty();
-        let budget =
-            if self.took_over && is_alone { FailedLoginLimit::Takeover } else { FailedLoginLimit::Standby };
+        let budget = self.login_budget(accepted, &camera.id);
         Camera {
-            login_limiter: Arc::new(camera.login_limiter.with_budget(budget)),
+            devices: Arc::new(camera.devices.with_budget(budget)),
             analysis: self.analyses.get(&camera.id).cloned().unwrap_or_default(),
             streams: vec![stream.clone()],
             ..camera.clone()

@@ -17,6 +17,7 @@ use decide::standby::{
 };
 use decide::{BootInstant, CameraId, PathId, SiteId};
 use recorder::probe::{self, StreamTestRecord};
+use recorder::recording::camera::{CameraDevice, FailedLoginLimit};
 use recorder::settings::{Camera, StandbyConfig};
 use wire::StreamId;
 
@@ -116,6 +117,56 @@ impl SiteRoutes {
         self.routes.values_mut().filter_map(|route| route.set_calm(is_calm, stalled)).min()
     }
 
+    /// A heartbeat of the site's recorder has come, which reports nothing new of the `stalled` cameras.
+    pub(super) fn handle_heartbeat(&mut self, stalled: &[CameraId]) {
+        let mut has_changed = false;
+        for route in self.routes.values_mut() {
+            has_changed |= route.handle_heartbeat(stalled);
+        }
+        if has_changed {
+            self.choose_all();
+        }
+    }
+
+    pub(super) fn handle_overdue_heartbeat(&mut self) {
+        self.routes.values_mut().for_each(|route| route.full_devices.handle_overdue_heartbeat());
+    }
+
+    /// The devices of these cameras, on every route.
+    pub(super) fn devices_of<'a>(&'a self, cameras: &'a [CameraId]) -> impl Iterator<Item = CameraDevice> {
+        self.routes.values().flat_map(|route| cameras.iter().filter_map(|id| route.camera(id)?.device()))
+    }
+
+    /// The cameras whose devices had no connection to spare when the site's recorder was last heard.
+    pub(super) fn scarce_cameras(&self) -> Vec<CameraId> {
+        self.routes.values().flat_map(|route| route.full_devices.scarce()).cloned().collect()
+    }
+
+    /// Tries to log in to the cameras that answer no probe, on every route. `budget` gives the budget of failed logins, or `None`
+    /// for a camera that isn't wanted.
+    pub(super) fn search(&mut self, budget: impl Fn(&CameraId) -> Option<FailedLoginLimit>) {
+        let silent =
+            self.choices.keys().filter(|id| !self.answering.contains_key(*id) && !self.is_cut_simulated);
+        let wanted = silent.filter_map(|id| Some((id.clone(), budget(id)?))).collect();
+        self.routes.values_mut().for_each(|route| route.search(&wanted));
+    }
+
+    /// The cameras whose devices turn a search away.
+    pub(super) fn turned_away(&self) -> Vec<CameraId> {
+        self.routes.values().flat_map(Route::turned_away).cloned().collect()
+    }
+
+    /// From now on only probes say which cameras answer.
+    pub(super) fn end_searches(&mut self) {
+        let mut had_found = false;
+        for route in self.routes.values_mut() {
+            had_found |= route.end_searches();
+        }
+        if had_found {
+            self.choose_all();
+        }
+    }
+
     /// Waits until a camera's answer changes. Returns the camera if it has just become reachable. Cancel safe.
     pub(super) async fn wait_for_probe_change(&mut self) -> Option<CameraId> {
         let camera = std::future::poll_fn(|cx| {
@@ -197,9 +248,12 @@ impl SiteRoutes {
         Some(best)
     }
 
-    /// Starts trial connections that are due, to the streams that would be recorded now.
-    pub(super) fn start_trials(&mut self, site: &SiteRecord) {
-        for (id, role) in self.selected_streams(site) {
+    /// Starts trial connections that are due, to the streams that would be recorded now. The `stalled` cameras come last: a channel
+    /// that an NVR refuses is told from a wrong password only once the password has worked for another.
+    pub(super) fn start_trials(&mut self, site: &SiteRecord, stalled: &[CameraId]) {
+        let mut streams = Vec::from_iter(self.selected_streams(site));
+        streams.sort_by_key(|(id, _)| stalled.contains(id));
+        for (id, role) in streams {
             self.routes.values_mut().for_each(|route| route.start_trial(&id, role));
         }
     }
@@ -209,8 +263,7 @@ impl SiteRoutes {
         site: &SiteRecord,
         budget: RecordingLoad,
     ) -> BTreeMap<CameraId, CameraProtection> {
-        let (selected, is_overloaded) =
-            (self.selected_streams(site), self.options.load.overloaded_since().is_some());
+        let (selected, is_overloaded) = (self.selected_streams(site), self.options.load.keeps_being_late());
         let found = standby_readiness(&site.cameras, &self.answering, budget, |camera, role| {
             self.last_trial(camera, role).map(trial)
         });

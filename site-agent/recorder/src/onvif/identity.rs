@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 use wire::backoff::Backoff;
+use wire::gateway::MacAddress;
 
 use super::client::{Client, OnvifError};
 use super::soap::{self, Request};
 use super::{OnvifClient, Refusal, Service, spawn_unless};
+use crate::source::stream::{DeviceIdentity, DeviceMacs, NO_SERIAL};
 
 /// A camera that starts may serve ONVIF minutes after RTSP.
 const RETRIES: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
@@ -20,15 +22,15 @@ const ATTEMPTS_MAX: u32 = 12;
 const UNANSWERED_LOGINS_MAX: u32 = 2;
 
 enum Answer {
-    Named(Option<String>),
+    Named(DeviceIdentity),
     /// No login was sent.
     Unreachable,
     Unanswered,
     Refused,
 }
 
-/// Manufacturer and serial number; the inner `None` if the device names no serial number, the outer if it can't be asked.
-pub(crate) async fn identify(service: Service<'_>) -> Option<Option<String>> {
+/// Returns what the device says about itself, or `None` if it can't be asked.
+pub(crate) async fn identify(service: Service<'_>) -> Option<DeviceIdentity> {
     let (mut retries, mut unanswered) = (RETRIES, 0);
     for _ in 0..ATTEMPTS_MAX {
         if is_pointless(service.onvif) {
@@ -41,7 +43,7 @@ pub(crate) async fn identify(service: Service<'_>) -> Option<Option<String>> {
         };
         spawn_unless(is_pointless, Some(service), request, "for its serial number");
         match answer.await.unwrap_or(Answer::Unreachable) {
-            Answer::Named(serial) => return Some(serial),
+            Answer::Named(device) => return Some(device),
             Answer::Unreachable => {}
             Answer::Unanswered if unanswered + 1 < UNANSWERED_LOGINS_MAX => unanswered += 1,
             Answer::Unanswered | Answer::Refused => break,
@@ -74,7 +76,10 @@ fn ask_with_clock(onvif: &OnvifClient, client: &Client<'_>, clock_offset_s: i64)
     match client.send(&onvif.service, Request::Device, Some(clock_offset_s)) {
         Ok(answer) => {
             onvif.set_model(soap::model(&answer), soap::serial(&answer));
-            Answer::Named(soap::serial(&answer))
+            Answer::Named(DeviceIdentity {
+                serial: soap::serial(&answer).unwrap_or_else(|| NO_SERIAL.to_owned()),
+                macs: DeviceMacs { seen: None, stated: ask_for_mac_address(onvif, client, clock_offset_s) },
+            })
         }
         Err(error) => match Refusal::of(&error) {
             Some(refusal) => {
@@ -84,4 +89,15 @@ fn ask_with_clock(onvif: &OnvifClient, client: &Client<'_>, clock_offset_s: i64)
             None => Answer::Unanswered,
         },
     }
+}
+
+/// A gateway doesn't pass this request, and compares the MAC address itself.
+fn ask_for_mac_address(onvif: &OnvifClient, client: &Client<'_>, clock_offset_s: i64) -> Option<MacAddress> {
+    if client.address().is_none() || onvif.hides_mac_address.load(Ordering::Relaxed) {
+        return None;
+    }
+    let answer = client.send(&onvif.service, Request::Interfaces, Some(clock_offset_s));
+    let is_refused = answer.as_ref().is_err_and(OnvifError::is_about_login);
+    onvif.hides_mac_address.store(is_refused, Ordering::Relaxed);
+    soap::mac_address(&answer.ok()?)
 }

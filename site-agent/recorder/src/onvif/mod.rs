@@ -75,6 +75,8 @@ pub struct OnvifClient {
     refusal: Mutex<Option<Refusal>>,
     /// Of the request for the serial number. A refused login isn't repeated until the camera is discovered anew.
     identity_refusal: Mutex<Option<Refusal>>,
+    /// Whether the device has refused to name its MAC address. It isn't asked again, since it may count that as a failed login.
+    hides_mac_address: AtomicBool,
     /// Whether the last login that was accepted has needed HTTP digest.
     is_digest_only: AtomicBool,
 }
@@ -140,6 +142,7 @@ impl OnvifClient {
             request_lock: Mutex::new(()),
             refusal: Mutex::new(None),
             identity_refusal: Mutex::new(None),
+            hides_mac_address: AtomicBool::new(false),
             is_digest_only: AtomicBool::new(false),
         }
     }

@@ -6,6 +6,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use quick_xml::escape::partial_escape;
+use wire::gateway::MacAddress;
 
 use super::xml::Element;
 use crate::source::stream::Credentials;
@@ -30,6 +31,8 @@ pub(super) enum Request<'a> {
     Clock,
     /// Manufacturer, model and serial number.
     Device,
+    /// The network interfaces, with their MAC addresses.
+    Interfaces,
     MediaService,
     Profiles,
     /// The RTSP URL of this profile.
@@ -85,6 +88,7 @@ impl Request<'_> {
         match self {
             Self::Clock => "http://www.onvif.org/ver10/device/wsdl/GetSystemDateAndTime",
             Self::Device => "http://www.onvif.org/ver10/device/wsdl/GetDeviceInformation",
+            Self::Interfaces => "http://www.onvif.org/ver10/device/wsdl/GetNetworkInterfaces",
             Self::MediaService | Self::EventService => {
                 "http://www.onvif.org/ver10/device/wsdl/GetCapabilities"
             }
@@ -127,6 +131,7 @@ impl Request<'_> {
         let body = match self {
             Self::Clock => format!("<GetSystemDateAndTime xmlns=\"{tds}\"/>"),
             Self::Device => format!("<GetDeviceInformation xmlns=\"{tds}\"/>"),
+            Self::Interfaces => format!("<GetNetworkInterfaces xmlns=\"{tds}\"/>"),
             Self::MediaService => {
                 format!("<GetCapabilities xmlns=\"{tds}\"><Category>Media</Category></GetCapabilities>")
             }
@@ -330,6 +335,13 @@ pub(super) fn serial(answer: &Element) -> Option<String> {
     (is_plain && signs.any(|sign| sign != first)).then(|| wire::text::excerpt(&serial))
 }
 
+/// The lowest MAC address of the device's interfaces, whose order may change. Placeholders such as all zeros don't count.
+pub(super) fn mac_address(answer: &Element) -> Option<MacAddress> {
+    let stated =
+        answer.all("HwAddress").into_iter().filter_map(|text| MacAddress::parse(text.own_text().trim()));
+    stated.filter(|mac| mac.0.iter().any(|byte| *byte != mac.0[0])).min_by_key(|mac| mac.0)
+}
+
 /// The URL of the Media service.
 pub(super) fn media_service(answer: &Element) -> Option<&str> {
     answer.first("Media")?.text("XAddr")
@@ -374,6 +386,7 @@ pub(super) fn fuzz_response_parsers(answer: &Element) -> bool {
     let knows = clock(answer).is_some()
         | !model(answer).is_empty()
         | serial(answer).is_some()
+        | mac_address(answer).is_some()
         | media_service(answer).is_some()
         | media2_service(answer).is_some()
         | !profiles(answer).is_empty();

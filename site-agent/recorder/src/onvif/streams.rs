@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use url::Url;
 use wire::clock;
+use wire::gateway::MacAddress;
 use wire::text::excerpt;
 
 use super::address;
@@ -14,9 +15,9 @@ use super::profiles::{self, Choice, Profile, VideoFormat};
 use super::soap::{self, Request};
 use super::xml::Element;
 use crate::source::access::address::AllowedAddresses;
-use crate::source::access::login_limiter::LoginLimiter;
 use crate::source::access::tunnel::CameraEndpoint;
-use crate::source::stream::Credentials;
+use crate::source::device::DeviceRegistry;
+use crate::source::stream::{Credentials, DeviceIdentity, DeviceMacs};
 
 /// For all requests to one device together.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -28,8 +29,8 @@ pub struct DeviceStreams {
     pub service: Url,
     /// Manufacturer and model.
     pub model: String,
-    /// With the manufacturer; `None` if the device names none.
-    pub serial: Option<String>,
+    /// `None` if the device names no serial number.
+    pub identity: Option<DeviceIdentity>,
     /// One for each video source; never empty.
     pub cameras: Vec<DeviceCamera>,
 }
@@ -58,7 +59,7 @@ pub enum InspectError {
 pub async fn inspect(
     service: &Url,
     login: Option<&Credentials>,
-    limiter: &LoginLimiter,
+    devices: &DeviceRegistry,
 ) -> Result<DeviceStreams, InspectError> {
     let host = service.host_str().unwrap_or_default();
     let address = AllowedAddresses::Any.resolve(host, port_of(service)).await.map_err(failed)?[0].ip();
@@ -72,7 +73,7 @@ pub async fn inspect(
         })
     };
     let Some(login) = login else { return attempt.await };
-    let limited = limiter.limit_onvif(service, login, attempt, &InspectError::LoginRefused).await;
+    let limited = devices.limit_onvif(service, login, attempt, &InspectError::LoginRefused).await;
     limited.map_err(InspectError::RefusedBefore)?
 }
 
@@ -123,7 +124,10 @@ fn ask(service: &Url, address: IpAddr, login: Option<&Credentials>) -> Result<De
     let (client, service) = greet(service, address, login)?;
     let offset_s = client.clock_offset_s(&service);
     let named = client.send(&service, Request::Device, Some(offset_s))?;
-    let (model, serial) = (excerpt(&soap::model(&named)), soap::serial(&named));
+    let model = excerpt(&soap::model(&named));
+    let seen = client.address().and_then(|address| MacAddress::of_neighbor(address.ip()).ok()?);
+    let macs = DeviceMacs { seen, stated: None };
+    let identity = soap::serial(&named).map(|serial| DeviceIdentity { serial, macs });
     let (media, media2) =
         (client.media_service(&service, offset_s)?, client.media2_service(&service, offset_s));
     let device = Asked { client, offset_s, media, media2 };
@@ -132,7 +136,7 @@ fn ask(service: &Url, address: IpAddr, login: Option<&Credentials>) -> Result<De
     if cameras.is_empty() {
         Err(OnvifError::NoStream)
     } else {
-        Ok(DeviceStreams { service, model, serial, cameras })
+        Ok(DeviceStreams { service, model, identity, cameras })
     }
 }
 

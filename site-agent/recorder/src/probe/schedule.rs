@@ -16,7 +16,7 @@ use crate::source::stream::Stream;
 
 /// Delay after a successful test. All delays are randomly prolonged, up to twice as long.
 const RETEST_WORKING_AFTER: Duration = Duration::from_secs(4 * 3600);
-/// Delay after a refusal. [`crate::source::access::LoginLimiter`] decides whether the test then really logs in.
+/// Delay after a refusal. [`crate::source::device::DeviceRegistry`] decides whether the test then really logs in.
 const RETRY_REFUSED_AFTER: Duration = Duration::from_secs(15 * 60);
 /// Delay after a failure that may be temporary.
 const RETRY_FAILED: Backoff = Backoff::new(Duration::from_secs(10), RETRY_REFUSED_AFTER);

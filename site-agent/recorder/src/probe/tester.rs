@@ -1,6 +1,7 @@
 //! Tests whether cameras would deliver their streams, not just whether they respond.
 //!
-//! A test sends DESCRIBE with the stream's login, and never SETUP, since some cameras serve only one client.
+//! A test sends DESCRIBE with the stream's login, and never SETUP, since some cameras serve only one client. The streams of
+//! one device are tested one after the other, so that they leave it room for a recording.
 
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -9,6 +10,7 @@ use wire::clock;
 use super::schedule::{Schedule, StreamTestRecord};
 use crate::recording::camera::{CameraSessionOptions, CameraUnavailable, test_stream};
 use crate::settings::Camera;
+use crate::source::device::ConnectionUse;
 use crate::source::stream::Stream;
 
 /// Limits concurrent tests: a node that has just started has hundreds of cameras to test.
@@ -32,6 +34,9 @@ impl CameraTester {
         }
         let (task, stream) = (CameraSessionOptions::of(camera, stream), stream.clone());
         self.running.spawn(async move {
+            let device = task.device();
+            let _alone = device.turn_for_trial().await;
+            device.until_free(ConnectionUse::Session).await;
             let _turn = PERMITS.acquire().await; // the semaphore is never closed
             (stream, test_stream(task).await)
         });

@@ -6,7 +6,8 @@ use archive::retention::plan::RetentionPolicy;
 
 use super::Schedule;
 use crate::onvif::OnvifClient;
-use crate::source::access::{AllowedAddresses, LoginLimiter};
+use crate::source::access::AllowedAddresses;
+use crate::source::device::{CameraDevice, DeviceRegistry};
 use crate::source::stream::{CameraMemory, Knowledge, Stream};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -32,7 +33,7 @@ pub struct Camera {
     pub card: bool,
     /// For cameras of another site, empty until this machine's operator has allowed addresses.
     pub addresses: AllowedAddresses,
-    pub login_limiter: Arc<LoginLimiter>,
+    pub devices: Arc<DeviceRegistry>,
     /// Overrides the archive's retention.
     pub keep: Option<RetentionPolicy>,
     /// `None`: it is always recorded.
@@ -42,9 +43,14 @@ pub struct Camera {
 }
 
 impl Camera {
+    /// The device that serves its main stream.
+    pub fn device(&self) -> Option<CameraDevice> {
+        Some(self.devices.of(self.streams.first()?, &self.addresses))
+    }
+
     /// Shares what this machine has learnt from cameras.
-    pub fn attach(&mut self, login_limiter: &Arc<LoginLimiter>, memory: &CameraMemory) {
-        self.login_limiter = login_limiter.clone();
+    pub fn attach(&mut self, devices: &Arc<DeviceRegistry>, memory: &CameraMemory) {
+        self.devices = devices.clone();
         self.streams.iter_mut().for_each(|stream| stream.knowledge = Knowledge::Own(memory.clone()));
     }
 }

@@ -11,8 +11,8 @@ mod standby_modules;
 pub mod urls;
 
 pub use crate::source::stream::{
-    AcceptError, CameraMemory, ConfirmError, Credentials, Knowledge, MemoryChanges, Quirks, Stream,
-    StreamFacts, address_of, quirks, uses_tls,
+    AcceptError, CameraMemory, ConfirmError, Credentials, DeviceIdentity, DeviceMacs, Knowledge, Likeness,
+    MemoryChanges, Quirks, Stream, StreamFacts, address_of, quirks, uses_tls,
 };
 pub use camera::Camera;
 pub use schedule::Schedule;

@@ -21,7 +21,8 @@ use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
 use super::motion_keys::motion_settings;
 use super::urls::{check_transport, onvif_url, rtsp_url};
 use crate::onvif::OnvifClient;
-use crate::source::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter};
+use crate::source::access::AllowedAddresses;
+use crate::source::device::{DeviceRegistry, FailedLoginLimit};
 use crate::source::stream::quirks::Quirks;
 use crate::source::stream::{Credentials, Knowledge, Stream, uses_tls};
 
@@ -216,7 +217,7 @@ fn camera(
         card,
         schedule,
         addresses: AllowedAddresses::Any,
-        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
+        devices: Arc::new(DeviceRegistry::in_memory(FailedLoginLimit::Site)),
         keep,
         streams,
     })

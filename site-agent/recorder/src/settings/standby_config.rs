@@ -13,6 +13,7 @@ use service::config::Secret;
 use service::config::check::EnumSetting;
 use url::Url;
 use wire::camera_tls::Fingerprint;
+use wire::gateway::MacAddress;
 use wire::id::check_slug;
 use wire::{ReplicationMode, SiteId, StreamId, proto};
 
@@ -22,9 +23,12 @@ use super::standby_modules;
 use super::urls::{onvif_url, rtsp_url};
 use super::{Camera, Schedule};
 use crate::onvif::OnvifClient;
-use crate::source::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter};
+use crate::source::access::AllowedAddresses;
+use crate::source::device::{DeviceRegistry, FailedLoginLimit};
 use crate::source::stream::quirks::Transport;
-use crate::source::stream::{Credentials, Knowledge, Quirks, Stream, StreamFacts};
+use crate::source::stream::{
+    Credentials, DeviceIdentity, DeviceMacs, Knowledge, Quirks, Stream, StreamFacts,
+};
 
 /// The camera configuration received from a site.
 #[derive(Clone, Debug)]
@@ -123,12 +127,15 @@ impl StandbyConfig {
         })
     }
 
-    /// For a hub node, which a site's multicast groups don't reach.
+    /// Adapts it to a hub node, which gets neither a site's multicast groups nor the MAC addresses of its packets.
     #[must_use]
-    pub fn without_multicast(mut self) -> Self {
+    pub fn seen_from_hub(mut self) -> Self {
         for stream in self.cameras.iter_mut().flat_map(|camera| &mut camera.streams) {
             if stream.quirks.transport == Transport::Multicast {
                 stream.quirks.transport = Transport::Tcp;
+            }
+            if let Knowledge::Told(StreamFacts { device: Some(device), .. }) = &mut stream.knowledge {
+                device.macs.seen = None;
             }
         }
         self
@@ -208,6 +215,8 @@ pub fn standby_streams(camera: &Camera, wanted: StandbyStream) -> Vec<&Stream> {
 
 fn stream_to_proto(stream: &Stream) -> proto::StreamConfiguration {
     let (quirks, facts) = (stream.quirks.key_values().into_iter(), stream.facts());
+    let macs = facts.device.as_ref().map(|device| device.macs).unwrap_or_default();
+    let mac_field = |mac: Option<MacAddress>| mac.map(|mac| mac.0.to_vec().into()).unwrap_or_default();
     proto::StreamConfiguration {
         name: stream.id.stream().to_owned(),
         url: stream.url.to_string(),
@@ -217,11 +226,13 @@ fn stream_to_proto(stream: &Stream) -> proto::StreamConfiguration {
             password: known.password.reveal().to_owned(),
         }),
         quirks: quirks.map(|(name, word)| proto::Setting { name: name.to_owned(), word }).collect(),
-        connect_timeout_ms: as_millis(stream.connect_timeout),
+        connect_timeout_ms: as_millis(stream.known_timeout()),
         max_timestamp_jump_s: stream.quirks.max_timestamp_jump_s.map_or(0, NonZeroU32::get),
         certificate: Fingerprint::to_field(facts.certificate),
         udp_only: facts.udp_only,
-        serial: facts.serial.unwrap_or_default(),
+        serial: facts.device.map(|device| device.serial).unwrap_or_default(),
+        seen_mac: mac_field(macs.seen),
+        stated_mac: mac_field(macs.stated),
         stays: matches!(stream.replicate, ReplicationMode::Never | ReplicationMode::OnDemand),
     }
 }
@@ -263,7 +274,7 @@ fn camera(config: &proto::CameraConfiguration) -> Result<Camera, String> {
         onvif,
         onvif_events: config.onvif_events,
         addresses: AllowedAddresses::none(),
-        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Standby)),
+        devices: Arc::new(DeviceRegistry::in_memory(FailedLoginLimit::Standby)),
         schedule: schedule(config),
         keep: None, // the hub's archive has its own retention
         streams,
@@ -308,9 +319,18 @@ fn stream(camera: &str, config: &proto::StreamConfiguration) -> Result<Stream, S
         knowledge: Knowledge::Told(StreamFacts {
             certificate: Fingerprint::from_bytes(&config.certificate),
             udp_only: config.udp_only,
-            serial: (!config.serial.is_empty()).then(|| wire::text::excerpt(&config.serial)),
+            device: device(config),
             rate_bps: None,
+            timeout: None,
         }),
+    })
+}
+
+fn device(config: &proto::StreamConfiguration) -> Option<DeviceIdentity> {
+    let mac = |field: &[u8]| field.try_into().ok().map(MacAddress);
+    (!config.serial.is_empty()).then(|| DeviceIdentity {
+        serial: wire::text::excerpt(&config.serial),
+        macs: DeviceMacs { seen: mac(&config.seen_mac), stated: mac(&config.stated_mac) },
     })
 }
 

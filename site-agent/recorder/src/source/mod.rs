@@ -1,6 +1,7 @@
-//! The way to a camera: its settings, the addresses and logins that are allowed, and RTSP.
+//! The way to a camera: its settings, the addresses that are allowed, what is known about its device, and RTSP.
 
 pub(crate) mod access;
+pub(crate) mod device;
 pub(crate) mod probe;
 pub(crate) mod rtsp;
 pub(crate) mod stream;

@@ -45,7 +45,7 @@ pub(crate) fn camera(server: &CameraServer, password: &str) -> Camera {
         onvif_events: false,
         card: true,
         addresses: AllowedAddresses::Any,
-        login_limiter: task.login_limiter,
+        devices: task.devices,
         keep: None,
         schedule: None,
         streams: vec![task.stream],

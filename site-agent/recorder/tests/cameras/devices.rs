@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use recorder::recording::camera::{CameraEvent, CameraSessionOptions, OnvifClient};
-use recorder::settings::{CameraMemory, Knowledge, StreamFacts};
+use recorder::settings::{CameraMemory, DeviceIdentity, Knowledge, StreamFacts};
 
 use crate::common::camera::CameraServer;
 use crate::watch::{SOON, Watch, with_password};
@@ -42,7 +42,7 @@ async fn another_device_is_noticed_at_its_first_connection_and_recorded_until_an
     let task = task(&server, &server, Knowledge::Own(memory.clone()));
     let mut first = Watch::start(task.clone(), 4096);
     first.connected().await;
-    tokio::time::timeout(SOON, first.collect(|_| task.stream.facts().serial.is_some())).await.unwrap();
+    tokio::time::timeout(SOON, first.collect(|_| task.stream.facts().device.is_some())).await.unwrap();
     first.stop().await;
 
     server.set_serial("cam", "B2");
@@ -54,7 +54,10 @@ async fn another_device_is_noticed_at_its_first_connection_and_recorded_until_an
     assert!(task.observer.findings().flaws.is_empty());
     while !matches!(second.next().await, CameraEvent::Video(_)) {}
 
-    let told = StreamFacts { serial: Some("Holdfast cam-0451".to_owned()), ..StreamFacts::default() };
+    let told = StreamFacts {
+        device: Some(DeviceIdentity::of_serial("Holdfast cam-0451")),
+        ..StreamFacts::default()
+    };
     let mut standby = Watch::start(self::task(&server, &server, Knowledge::Told(told)), 4096);
     assert_eq!(next_device(&mut standby, true).await.as_deref(), Some("Holdfast B2"));
     assert_eq!(refusals(&server), 0, "{:?}", server.onvif_log("cam"));
@@ -73,4 +76,22 @@ async fn a_login_that_onvif_has_refused_is_not_sent_again_for_the_serial_number(
     }
     let asked: Vec<_> = onvif.onvif_log("cam").into_iter().map(|(request, _)| request).collect();
     assert_eq!(asked, ["GetSystemDateAndTime", "GetCapabilities", "GetProfiles"], "all are for a keyframe");
+}
+
+#[tokio::test]
+async fn another_unit_with_the_same_serial_number_is_noticed_by_its_mac_address() {
+    let server = CameraServer::start(&[CAMERA]);
+    let task = task(&server, &server, Knowledge::default());
+    let mut first = Watch::start(task.clone(), 4096);
+    first.connected().await;
+    tokio::time::timeout(SOON, first.collect(|_| task.stream.facts().device.is_some())).await.unwrap();
+    first.stop().await;
+
+    let mac = server.events_script("cam").with_extension("mac");
+    std::fs::write(mac, "02-00-00-00-00-0B").unwrap();
+    let standby = self::task(&server, &server, Knowledge::Told(task.stream.facts()));
+    for task in [task, standby] {
+        let found = next_device(&mut Watch::start(task, 4096), true).await;
+        assert_eq!(found.as_deref(), Some("Holdfast cam-0451 with the MAC address 02:00:00:00:00:0b"));
+    }
 }

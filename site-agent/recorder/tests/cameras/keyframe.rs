@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use recorder::recording::camera::{
-    self, AllowedAddresses, CameraEvent, CameraSessionOptions, FailedLoginLimit, LoginLimiter, OnvifClient,
+    self, AllowedAddresses, CameraEvent, CameraSessionOptions, DeviceRegistry, FailedLoginLimit, OnvifClient,
 };
 use recorder::settings::{Credentials, Quirks, Stream};
 use service::config::Secret;
@@ -43,7 +43,7 @@ fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraSess
         is_main: true,
         is_trial: false,
         addresses: AllowedAddresses::Any,
-        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
+        devices: Arc::new(DeviceRegistry::in_memory(FailedLoginLimit::Site)),
         seed: 1,
         connect_now: Arc::default(),
         observer: Arc::default(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use recorder::recording::camera::{CameraSessionOptions, FailedLoginLimit, LoginLimiter};
+use recorder::recording::camera::{CameraSessionOptions, DeviceRegistry, FailedLoginLimit};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
 use wire::proto::GapCause;
@@ -76,12 +76,9 @@ async fn login_attempts_with_a_wrong_password_are_limited() {
     let dir = tempfile::tempdir().unwrap();
     // As after a restart, or of another stream of the same camera: each begins without a wait.
     let attempt = |password, share| {
-        let log_ins = Arc::new(LoginLimiter::open(dir.path().join(format!("{share:?}")), [7; 32], share));
+        let log_ins = Arc::new(DeviceRegistry::open(dir.path().join(format!("{share:?}")), [7; 32], share));
         Watch::start(
-            CameraSessionOptions {
-                login_limiter: log_ins,
-                ..with_password(url(proxy.port(), "cam"), password)
-            },
+            CameraSessionOptions { devices: log_ins, ..with_password(url(proxy.port(), "cam"), password) },
             16,
         )
     };

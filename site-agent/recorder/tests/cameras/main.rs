@@ -2,6 +2,7 @@
 
 mod card_holes;
 mod cards;
+mod channels;
 mod common;
 mod descriptions;
 mod detections;
@@ -14,6 +15,7 @@ mod oddities;
 mod onvif_devices;
 mod recording;
 mod restarts;
+mod scripted_device;
 mod transports;
 mod tunnels;
 mod watch;

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::Arc;
 
-use recorder::recording::camera::{FailedLoginLimit, LoginLimiter, inspect};
+use recorder::recording::camera::{DeviceRegistry, FailedLoginLimit, inspect};
 use recorder::settings::Credentials;
 use rustls::pki_types::PrivateKeyDer;
 use service::config::Secret;
@@ -140,7 +140,7 @@ async fn every_mix_of_habits_gives_the_main_and_sub_stream_of_every_channel() {
         }
         let login = Credentials { username: "admin".to_owned(), password: Secret::new("secret") };
         let service = format!("http://127.0.0.1:{port}/onvif/device_service").parse().unwrap();
-        let found = inspect(&service, Some(&login), &LoginLimiter::in_memory(FailedLoginLimit::Site)).await;
+        let found = inspect(&service, Some(&login), &DeviceRegistry::in_memory(FailedLoginLimit::Site)).await;
         let found = found.unwrap_or_else(|error| panic!("{habits:?}: {error}"));
         assert_eq!(found.cameras.len(), CHANNELS, "{habits:?}");
         for (channel, camera) in found.cameras.iter().enumerate() {

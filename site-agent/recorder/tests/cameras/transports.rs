@@ -1,6 +1,8 @@
 //! Receiver reports, and RTSP over HTTP.
 
 use futures::future::join_all;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use recorder::recording::camera::{CameraFailureKind, test_stream};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -13,6 +15,8 @@ use crate::watch::{Watch, contiguous, digests, task, with_password};
 
 /// At 25 a second, they take longer than the first report can.
 const FRAMES_UNTIL_REPORT: usize = 100;
+/// In base64, a packet begins with `JA`.
+static PACKETS_IN_POSTS: AtomicUsize = AtomicUsize::new(0);
 
 /// The reports that describe the camera's packets.
 async fn reports(oddity: Option<Oddity>, filter_version: Option<u32>) -> Vec<Vec<u8>> {
@@ -77,7 +81,16 @@ async fn pass_on(mut client: BufReader<TcpStream>, camera: u16, refusal: &str) -
     }
     let mut camera = TcpStream::connect(("127.0.0.1", camera)).await?;
     camera.write_all(head.as_bytes()).await?;
-    tokio::io::copy_bidirectional(&mut client, &mut camera).await.map(drop)
+    if head.starts_with("GET ") {
+        return tokio::io::copy_bidirectional(&mut client, &mut camera).await.map(drop);
+    }
+    // Like live555, it can't tell a packet within a POST from a request.
+    while let Some(encoded) = Some(client.fill_buf().await?.to_vec()).filter(|bytes| !bytes.is_empty()) {
+        client.consume(encoded.len());
+        PACKETS_IN_POSTS.fetch_add(encoded.starts_with(b"JA").into(), Ordering::Relaxed);
+        camera.write_all(&encoded).await?;
+    }
+    Ok(())
 }
 
 #[tokio::test]
@@ -90,6 +103,7 @@ async fn a_camera_that_has_rtsp_only_over_http_is_recorded() {
     let got = watch.collect(|got| got.video.len() >= FRAMES_UNTIL_REPORT).await;
     watch.stop().await;
     contiguous(&digests(&got.video, false), &server.log("cam", "video", 0));
+    assert_eq!(PACKETS_IN_POSTS.load(Ordering::Relaxed), 0);
     let refused = test_stream(through_filter(port, 1, false, &right)).await.unwrap_err();
     assert!(refused.detail.contains("gateway doesn't carry RTSP over HTTP"), "{refused:?}");
 }

@@ -99,7 +99,7 @@ async fn refusals_in_one_tunnel_do_not_lock_out_the_same_address_elsewhere() {
     let other_site = CameraServer::start(&[CAMERA]);
     test_stream(through(other_site.port(), false, &direct)).await.unwrap();
     test_stream(direct.clone()).await.unwrap();
-    assert!(!direct.login_limiter.uses_plaintext(&direct.stream));
+    assert!(!direct.devices.uses_plaintext(&direct.stream));
 }
 
 #[tokio::test]
@@ -109,8 +109,7 @@ async fn a_tunnel_gets_a_plaintext_password_only_if_the_recorder_was_asked_for_i
     let twin = CameraServer::start_with(&[CAMERA], "basic");
     let tunnel = Proxy::start(twin.port(), ProxyFaults::default()).await;
     let recorder = with_password(server.url("cam"), "right");
-    let standby =
-        || through(tunnel.port(), recorder.login_limiter.uses_plaintext(&recorder.stream), &recorder);
+    let standby = || through(tunnel.port(), recorder.devices.uses_plaintext(&recorder.stream), &recorder);
     test_stream(standby()).await.unwrap_err();
     assert_eq!(tunnel.seen().log_ins, 0);
     test_stream(recorder.clone()).await.unwrap();

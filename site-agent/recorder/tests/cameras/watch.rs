@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use media::{AudioFrame, AudioTrack, VideoFrame, VideoTrack};
 use recorder::recording::camera::{
-    self, AllowedAddresses, CameraEvent, CameraSessionOptions, FailedLoginLimit, LoginLimiter,
+    self, AllowedAddresses, CameraEvent, CameraSessionOptions, DeviceRegistry, FailedLoginLimit,
 };
 use recorder::settings::{Credentials, Quirks, Stream};
 use service::config::Secret;
@@ -114,7 +114,7 @@ pub(crate) fn task(url: url::Url) -> CameraSessionOptions {
         is_trial: false,
         schedule: None,
         addresses: AllowedAddresses::Any,
-        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
+        devices: Arc::new(DeviceRegistry::in_memory(FailedLoginLimit::Site)),
         seed: 1,
         connect_now: Arc::default(),
         observer: Arc::default(),

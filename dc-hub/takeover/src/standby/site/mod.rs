@@ -1,5 +1,6 @@
 //! The task for one site: probes its cameras, follows the control log, and starts and stops recording.
 
+mod devices;
 mod line;
 
 use std::collections::BTreeMap;
@@ -34,8 +35,6 @@ const CALM_REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 const HEAD_START_POLL: Duration = Duration::from_millis(20);
 /// After this silence all cameras are asked, so that their answers are there when a head start may begin.
 const HEARTBEAT_OVERDUE: Duration = Duration::from_millis(600);
-/// A node that is late itself waits this long before it makes more work of a silence.
-const SILENCE_WHILE_LATE: Duration = Duration::from_secs(3);
 /// A camera that could not be started is tried again after this time.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -67,6 +66,7 @@ pub(super) async fn run(
         last_heartbeat: None,
         is_closed: false,
         is_at_rest: false,
+        is_second_node: false,
         changed_at: boot(),
         reviewed_at: BootInstant(0),
         disturbances: DisturbanceWatch::default(),
@@ -77,6 +77,7 @@ pub(super) async fn run(
     loop {
         task.follow_routes();
         task.run_actions().await;
+        task.follow_load();
         task.review_head_start();
         task.follow_modules();
         let step = task.set_pace().min(task.next_step()).min(task.modules.next_step());
@@ -139,6 +140,8 @@ struct Task {
     is_closed: bool,
     /// The control log asks for no recording, and has no doubt about the recorder.
     is_at_rest: bool,
+    /// This host only probes the cameras, in case the standby's host fails too.
+    is_second_node: bool,
     /// When the site was last not calm, or something about its cameras changed.
     changed_at: BootInstant,
     reviewed_at: BootInstant,
@@ -159,6 +162,7 @@ impl Task {
             self.routes.handle_progress(&self.recorders.frames());
             self.follow_routes();
             self.fit_line(state, &links).await;
+            self.make_room_for_recordings();
         }
         self.modules.review();
         if let Some(report) = self.routes.report() {
@@ -182,6 +186,7 @@ impl Task {
                 && site.drill.is_none()
                 && site.assisted.is_empty()
         });
+        self.is_second_node = state.backup_prober(&self.site) == Some(&self.shared.options.host);
         for act in self.runner.handle_state(state) {
             match act {
                 StandbyAction::Authority(epoch) => self.authority(epoch),
@@ -198,7 +203,10 @@ impl Task {
     }
 
     fn handle_signs(&mut self, signs: RecorderSigns) {
-        if let Some((at, lost)) = signs.heartbeat.filter(|(at, _)| self.last_heartbeat != Some(*at)) {
+        self.follow_load();
+        self.make_room_for_standby(&signs);
+        if let Some((at, lost)) = signs.heartbeat.clone().filter(|(at, _)| self.last_heartbeat != Some(*at)) {
+            self.make_room_for_site(&signs);
             self.last_heartbeat = Some(at);
             let action = self.runner.handle_site_recorder_heartbeat(at);
             self.follow_head_start(action);
@@ -212,7 +220,10 @@ impl Task {
             self.runner.handle_connection_closed();
         }
         if let (Some(mut streams), Some(accepted)) = (signs.spare, &self.accepted) {
-            streams.retain(|camera, stream| self.recorders.may_start_ahead(accepted, camera, *stream));
+            let scarce = self.routes.scarce_cameras();
+            streams.retain(|camera, stream| {
+                !scarce.contains(camera) && self.recorders.may_start_ahead(accepted, camera, *stream)
+            });
             let action = self.runner.begin_spare_head_start(boot(), streams);
             self.follow_head_start(action);
         }
@@ -220,11 +231,10 @@ impl Task {
         self.follow_head_start(action);
     }
 
-    /// Whether a silence of the recorder may be this node's own.
-    fn is_silence_excused(&self, now: BootInstant) -> bool {
-        !self.is_closed
-            && self.last_heartbeat.is_some_and(|heard| now < heard + SILENCE_WHILE_LATE)
-            && self.shared.options.load.is_late()
+    fn follow_load(&mut self) {
+        if let Some(behind_at) = self.shared.options.load.behind_at() {
+            self.runner.handle_lateness(behind_at);
+        }
     }
 
     /// Returns the time until it has to be called again.
@@ -232,8 +242,9 @@ impl Task {
         let now = boot();
         let overdue =
             self.last_heartbeat.map(|heard| heard + HEARTBEAT_OVERDUE).filter(|overdue| now < *overdue);
-        let is_calm =
-            self.is_at_rest && !self.is_closed && (overdue.is_some() || self.is_silence_excused(now));
+        let is_heard = !self.is_closed && (overdue.is_some() || self.runner.is_silence_excused(now));
+        self.review_devices(is_heard);
+        let is_calm = self.is_at_rest && is_heard;
         if !is_calm {
             self.changed_at = now;
         }
@@ -255,13 +266,8 @@ impl Task {
 
     fn review_head_start(&mut self) {
         let now = boot();
-        if self.runner.head_start_due().is_none_or(|due| due > now)
-            || (self.is_at_rest && self.is_silence_excused(now))
-        {
+        if self.runner.head_start_due().is_none_or(|due| due > now) {
             return;
-        }
-        if let Some(late_at) = self.shared.options.load.late_at() {
-            self.runner.handle_lateness(late_at);
         }
         let Some(probes) = self.routes.report() else { return };
         let is_left_out = |camera: &CameraId, stream| {
@@ -408,7 +414,7 @@ impl Task {
             && site.placement.as_ref() == Some(&self.shared.options.host)
             && !self.shared.options.load.is_late()
         {
-            self.routes.start_trials(site);
+            self.routes.start_trials(site, &self.stalled);
         }
         // Only a hot standby records beside a recorder that works.
         let is_hot = self.accepted.as_ref().is_some_and(|accepted| accepted.tier == Tier::Hot);

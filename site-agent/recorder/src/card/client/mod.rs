@@ -10,6 +10,7 @@ mod replay;
 
 use std::cmp::Reverse;
 use std::ops::Range;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use url::Url;
@@ -24,7 +25,7 @@ pub use replay::{Replay, ReplayItem};
 
 use crate::onvif::recordings::{CardServices, Found, Recording};
 use crate::settings::Camera;
-use crate::source::access::login_limiter::LoginAttempt;
+use crate::source::device::login::LoginAttempt;
 use crate::source::rtsp::{
     Described, RtspError, SessionOptions, SoundOffer, Teardowns, TrackKind, Transcript,
 };
@@ -80,7 +81,7 @@ impl CardClient {
             onvif: camera.onvif.clone()?,
             stream: camera.streams.first()?.clone(),
             addresses: camera.addresses.clone(),
-            login_limiter: camera.login_limiter.clone(),
+            devices: camera.devices.clone(),
         };
         Some(Self { services, audio: camera.audio })
     }
@@ -125,14 +126,14 @@ impl CardClient {
         period: &Range<UnixMicros>,
         teardowns: &Teardowns,
     ) -> Result<Replay, RtspError> {
-        let CardServices { onvif, stream, addresses, login_limiter } = &self.services;
+        let CardServices { onvif, stream, addresses, devices } = &self.services;
         let options = SessionOptions {
             stream,
             quirks: stream.quirks.with_model_defaults(&onvif.model().unwrap_or_default()),
             addresses,
-            log_in: LoginAttempt::for_replay(login_limiter, stream, addresses.tunnels())
-                .map_err(RtspError::Denied)?,
+            log_in: LoginAttempt::for_replay(devices, stream, addresses).map_err(RtspError::Denied)?,
             transcript: Transcript::new(stream),
+            has_connected: &AtomicBool::default(),
         };
         let mut session = Described::open_replay(options, url).await?;
         let no_video = || RtspError::Unsupported("has no H.264, H.265 or MJPEG video on its card".to_owned());

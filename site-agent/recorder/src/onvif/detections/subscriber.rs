@@ -13,7 +13,8 @@ use wire::text::excerpt;
 use super::super::client::OnvifError;
 use super::messages::{Channel, Report};
 use super::pull_point::{PullPoint, Target};
-use crate::source::access::{AllowedAddresses, LoginLimiter};
+use crate::source::access::AllowedAddresses;
+use crate::source::device::DeviceRegistry;
 use crate::source::stream::Stream;
 
 const RETRY_MIN: Duration = Duration::from_secs(1);
@@ -29,7 +30,7 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct Subscriber {
     target: Target,
     addresses: AllowedAddresses,
-    login_limiter: Arc<LoginLimiter>,
+    devices: Arc<DeviceRegistry>,
 }
 
 pub(crate) enum News {
@@ -71,7 +72,7 @@ impl Subscriber {
         service: Option<&Url>,
         stream: &Stream,
         addresses: &AllowedAddresses,
-        login_limiter: &Arc<LoginLimiter>,
+        devices: &Arc<DeviceRegistry>,
     ) -> Result<Self, &'static str> {
         let service = service.ok_or("`onvif_events` needs the camera's `onvif` address")?;
         if service.host_str() != stream.url.host_str() {
@@ -85,7 +86,7 @@ impl Subscriber {
             stream: stream.url.clone(),
             login: stream.credentials.clone(),
         };
-        Ok(Self { target, addresses: addresses.clone(), login_limiter: login_limiter.clone() })
+        Ok(Self { target, addresses: addresses.clone(), devices: devices.clone() })
     }
 
     /// When it is dropped, the subscription is ended in the background.
@@ -124,7 +125,7 @@ impl Subscriber {
         let attempt = self.subscribe(news);
         match &self.target.login {
             Some(login) => {
-                self.login_limiter.limit_onvif(&self.target.service, login, attempt, &Failure::Login).await
+                self.devices.limit_onvif(&self.target.service, login, attempt, &Failure::Login).await
             }
             None => Ok(attempt.await),
         }

@@ -22,8 +22,9 @@ use super::detections::channels;
 use super::soap::{self, Request};
 use super::xml::Element;
 use super::{CardEndpoint, OnvifClient};
+use crate::source::access::AllowedAddresses;
 use crate::source::access::tunnel::CameraEndpoint;
-use crate::source::access::{AllowedAddresses, LoginLimiter};
+use crate::source::device::DeviceRegistry;
 use crate::source::stream::Stream;
 
 /// For all requests of one question. A recorder with 64 channels takes 140.
@@ -79,7 +80,7 @@ pub(crate) struct CardServices {
     /// For its login, and to tell the camera from other channels of the device.
     pub(crate) stream: Stream,
     pub(crate) addresses: AllowedAddresses,
-    pub(crate) login_limiter: Arc<LoginLimiter>,
+    pub(crate) devices: Arc<DeviceRegistry>,
 }
 
 impl CardServices {
@@ -143,8 +144,7 @@ impl CardServices {
         let mut counted_as = self.onvif.service.clone();
         let tunnel = self.addresses.tunnels().map_or("", |dialer| dialer.name());
         counted_as.set_path(&format!("/card/{tunnel}{}", self.onvif.service.path()));
-        let limited =
-            self.login_limiter.limit_onvif(&counted_as, login, attempt, &AskError::LoginRefused).await;
+        let limited = self.devices.limit_onvif(&counted_as, login, attempt, &AskError::LoginRefused).await;
         limited.unwrap_or(Err(AskError::LoginRefused))
     }
 

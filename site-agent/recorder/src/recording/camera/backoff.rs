@@ -12,12 +12,12 @@ pub(super) enum RetryDelay {
     /// 250 ms, doubling to 30 s, ±50 %: retrying does no harm.
     Short,
     /// 10 s, doubling to 5 min, plus up to 50 %: the camera refused a login. Cameras lock out an address after 5 to 7
-    /// failed logins, often for half an hour and for people too, and some count a refused session as one. This delay
+    /// failed logins, often for half an hour and for people too. This delay
     /// isn't reset by other failures in between: a camera that alternates between refusing and hanging up isn't retried
     /// faster.
     AfterRefusal,
-    /// The camera has no session left. As after a refusal, but can be shortened when another client is known to have
-    /// disconnected.
+    /// 250 ms, doubling to 1.5 s, ±33 %: the device has no room, which costs no failed login and can end at any moment, as
+    /// when a dead client's session expires. After a quarter of an hour, it grows to 15 s.
     NoSession,
     /// 60 s, ±50 %: somebody has to change something first.
     Long,
@@ -28,17 +28,28 @@ pub(super) const HEALTHY_AFTER: Duration = Duration::from_secs(30);
 
 const SHORT: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(30));
 const AFTER_REFUSAL: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
+const NO_SESSION: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_millis(1_500));
+/// About so many attempts take the time in which TCP gives up on a dead client.
+const QUICK_ATTEMPTS_MAX: u32 = 600;
+const NO_SESSION_LATER: Duration = Duration::from_secs(15);
 const LONG: Duration = Duration::from_secs(60);
 
 pub(super) struct CameraBackoff {
     rng: StdRng,
     short: Backoff,
     after_refusal: Backoff,
+    /// How often in a row the device has had no room.
+    without_session: u32,
 }
 
 impl CameraBackoff {
     pub(super) fn new(seed: u64) -> Self {
-        Self { rng: StdRng::seed_from_u64(seed), short: SHORT, after_refusal: AFTER_REFUSAL }
+        Self {
+            rng: StdRng::seed_from_u64(seed),
+            short: SHORT,
+            after_refusal: AFTER_REFUSAL,
+            without_session: 0,
+        }
     }
 
     /// The delay before the next attempt, after a session that delivered frames for `healthy_for` (zero if it never started).
@@ -46,10 +57,16 @@ impl CameraBackoff {
         if healthy_for >= HEALTHY_AFTER {
             (self.short, self.after_refusal) = (SHORT, AFTER_REFUSAL);
         }
+        let without_session = self.without_session;
+        self.without_session =
+            if delay == RetryDelay::NoSession { without_session.saturating_add(1) } else { 0 };
         match delay {
             RetryDelay::Short => self.short.advance().mul_f64(self.rng.random_range(0.5..1.5)),
-            RetryDelay::AfterRefusal | RetryDelay::NoSession => {
-                self.after_refusal.advance().mul_f64(self.rng.random_range(1.0..1.5))
+            RetryDelay::AfterRefusal => self.after_refusal.advance().mul_f64(self.rng.random_range(1.0..1.5)),
+            RetryDelay::NoSession => {
+                let is_recent = without_session < QUICK_ATTEMPTS_MAX;
+                let wait = if is_recent { NO_SESSION.after(without_session) } else { NO_SESSION_LATER };
+                wait.mul_f64(self.rng.random_range(0.67..1.33))
             }
             RetryDelay::Long => LONG.mul_f64(self.rng.random_range(0.5..1.5)),
         }
@@ -88,6 +105,13 @@ mod tests {
         for seed in 0..100 {
             within(&waits(&mut CameraBackoff::new(seed), RetryDelay::AfterRefusal, 7), &bases, 1.0..1.5);
         }
+    }
+
+    #[test]
+    fn a_full_device_is_tried_every_two_seconds_for_a_quarter_of_an_hour() {
+        let waits = waits(&mut CameraBackoff::new(1), RetryDelay::NoSession, 601);
+        assert!(waits[..600].iter().all(|wait| *wait < 2.0) && waits[..600].iter().sum::<f64>() > 850.0);
+        within(&waits[600..], &[15.0], 0.67..1.33);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::CameraSessionOptions;
 use super::backoff::HEALTHY_AFTER;
-use crate::source::probe::{ProbeAddress, ProbeAnswer, Prober};
+use crate::source::probe::{CLOSING_TIME, ProbeAddress, ProbeAnswer, Prober};
 
 /// From one probe to the next, and the most that each may take.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -76,7 +76,10 @@ impl Comeback {
                     Ok(ProbeAnswer::Busy) | Err(_) => (self.presence, has_missed) = (Presence::Silent, true),
                 }
             }
+            // The device may have room for only one connection.
+            drop(prober);
             if (has_missed || first_answer_counts) && self.take_early_attempt() {
+                tokio::time::sleep(CLOSING_TIME).await;
                 return;
             }
         }

@@ -1,8 +1,14 @@
-//! Opens a session with a camera, each step within the stream's `connect_timeout`.
+//! Opens a session with a camera. Each step may take as long as its device is known to need.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use wire::clock;
 
 use super::CameraSessionOptions;
+use super::backoff::RetryDelay;
 use super::failure::{Failure, FailureContext, Step};
-use crate::source::access::login_limiter::LoginAttempt;
+use crate::source::device::ConnectionUse;
+use crate::source::device::login::{LoginAttempt, LoginDenied};
 use crate::source::rtsp::{
     self, Described, MulticastSession, RtspError, SessionOptions, SoundOffer, Teardowns, TrackIndex,
     TrackKind,
@@ -32,17 +38,32 @@ pub(super) async fn describe(
     task: &CameraSessionOptions,
     context: &FailureContext,
 ) -> Result<Described, Failure> {
-    let log_in = LoginAttempt::new(&task.login_limiter, &task.stream, task.addresses.tunnels())
+    let log_in = LoginAttempt::new(&task.devices, &task.stream, &task.addresses)
         .map_err(|why| context.failed(Step::Describe, RtspError::Denied(why)))?;
     let transcript = task.observer.begin_session(&task.stream);
+    let has_connected = AtomicBool::default();
     let options = SessionOptions {
         stream: &task.stream,
         quirks: task.quirks(),
         addresses: &task.addresses,
-        log_in,
+        log_in: log_in.clone(),
         transcript,
+        has_connected: &has_connected,
     };
-    in_time(task, context, Step::Describe, Described::open(options)).await
+    let opening = async {
+        Described::open(options).await.map_err(|error| match error {
+            RtspError::Status(401) if log_in.is_only_channel_refused() => {
+                RtspError::Denied(LoginDenied::ChannelRefused)
+            }
+            error => error,
+        })
+    };
+    let step = StepInProgress { step: Step::Describe, log_in: Some(&log_in), has_connected: &has_connected };
+    step.run(task, context, opening).await.map_err(|failure| match failure.retry {
+        // Some devices hang up on a wrong password, and count it.
+        RetryDelay::NoSession if log_in.is_unanswered() => Failure { retry: RetryDelay::Short, ..failure },
+        _ => failure,
+    })
 }
 
 pub(super) fn video(session: &Described, context: &FailureContext) -> Result<TrackIndex, Failure> {
@@ -94,15 +115,51 @@ async fn set_up_extra(
     }
 }
 
+/// Runs a step on a connection that is open already.
 async fn in_time<T>(
     task: &CameraSessionOptions,
     context: &FailureContext,
     step: Step,
     action: impl Future<Output = Result<T, RtspError>>,
 ) -> Result<T, Failure> {
-    let limit = task.stream.connect_timeout + ROUND_TRIPS_MAX * task.observer.round_trip();
-    match tokio::time::timeout(limit, action).await {
-        Ok(done) => done.map_err(|error| context.failed(step, error)),
-        Err(_) => Err(context.timed_out(step, limit)),
+    StepInProgress { step, log_in: None, has_connected: &AtomicBool::new(true) }
+        .run(task, context, action)
+        .await
+}
+
+struct StepInProgress<'a> {
+    step: Step,
+    /// The time in which it waits for the logins of other streams doesn't count.
+    log_in: Option<&'a LoginAttempt>,
+    has_connected: &'a AtomicBool,
+}
+
+impl StepInProgress<'_> {
+    async fn run<T>(
+        self,
+        task: &CameraSessionOptions,
+        context: &FailureContext,
+        action: impl Future<Output = Result<T, RtspError>>,
+    ) -> Result<T, Failure> {
+        let device = task.device();
+        let on_the_line = ROUND_TRIPS_MAX * task.observer.round_trip();
+        let limit = device.timeout(&task.stream) + on_the_line;
+        let began = clock::now();
+        let counted_from = || self.log_in.and_then(LoginAttempt::last_wait).unwrap_or(began);
+        let mut action = std::pin::pin!(action);
+        while clock::since(counted_from()) < limit {
+            if let Ok(done) = tokio::time::timeout_at((counted_from() + limit).into(), &mut action).await {
+                let done = done.map_err(|error| context.failed(self.step, error))?;
+                device.note_answer(&task.stream, clock::since(counted_from()).saturating_sub(on_the_line));
+                return Ok(done);
+            }
+        }
+        let is_slow = self.has_connected.load(Ordering::Relaxed);
+        if is_slow {
+            device.note_timeout(&task.stream);
+        }
+        // A device that is full may leave further connections waiting.
+        let is_turned_away = is_slow || device.has(ConnectionUse::Session);
+        Err(Failure { is_slow, is_turned_away, ..context.timed_out(self.step, limit) })
     }
 }

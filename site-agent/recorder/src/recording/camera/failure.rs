@@ -1,5 +1,6 @@
 //! Why a camera delivers no frames: the gap's cause, the retry delay, and a message that says what to do.
 
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use input::url::without_secrets;
@@ -41,6 +42,17 @@ pub(super) struct Failure {
     pub(super) unconfirmed_certificate: Option<Fingerprint>,
     /// Unicast may work. The text continues "the camera …".
     pub(super) of_multicast: Option<String>,
+    /// The device can be reached, but doesn't serve the stream. So it would behave if all its connections were in use.
+    pub(super) is_turned_away: bool,
+    /// The device was connected to, but didn't finish a step in time. A longer wait may succeed.
+    pub(super) is_slow: bool,
+}
+
+impl Failure {
+    /// Marks it as one that another client of the device may have caused, and may end at any moment.
+    fn turned_away(self) -> Self {
+        Self { is_turned_away: true, retry: RetryDelay::NoSession, ..self }
+    }
 }
 
 /// What was being done when the failure occurred.
@@ -68,9 +80,11 @@ impl FailureContext {
         match error {
             RtspError::Address(why) => self.address_error(&why),
             RtspError::Unreachable(why) => {
-                self.down(&format!("is unreachable ({why}): check its power, cable and address"))
+                let failure =
+                    self.down(&format!("is unreachable ({why}): check its power, cable and address"));
+                Failure { is_turned_away: why.kind() == ErrorKind::ConnectionRefused, ..failure }
             }
-            RtspError::Tls(why @ HandshakeError::Broken) => self.down(&why.to_string()),
+            RtspError::Tls(why @ HandshakeError::Broken) => self.hung_up(step, &why.to_string()),
             RtspError::Tls(why) => self.unsupported(&why.to_string()),
             RtspError::NewCertificate(shown) => {
                 let what = format!(
@@ -81,8 +95,8 @@ impl FailureContext {
                     ..self.refused(CameraFailureKind::Down, RetryDelay::Short, &what)
                 }
             }
-            RtspError::Closed => self.down("closed the connection"),
-            RtspError::Broken(why) => self.down(&format!("lost its connection ({why})")),
+            RtspError::Closed => self.hung_up(step, "closed the connection"),
+            RtspError::Broken(why) => self.hung_up(step, &format!("lost its connection ({why})")),
             RtspError::Status(status) => self.status(step, status),
             RtspError::Denied(why) => {
                 self.refused(CameraFailureKind::LogInRefused, RetryDelay::Long, &why.to_string())
@@ -91,6 +105,16 @@ impl FailureContext {
             RtspError::Faulty(what) => self.down(&short(&what)),
             RtspError::NoMulticast(what) => Failure { of_multicast: Some(what.clone()), ..self.down(&what) },
         }
+    }
+
+    fn hung_up(&self, step: Step, what: &str) -> Failure {
+        if step == Step::Receive { self.down(what) } else { self.down(what).turned_away() }
+    }
+
+    /// This machine has closed the session, so that the device has room for the site's own recorder.
+    pub(super) fn gave_way(&self) -> Failure {
+        let what = "is left to the site's own recorder for a moment, which it has turned away";
+        self.refused(CameraFailureKind::NoSession, RetryDelay::Short, what)
     }
 
     /// Called once per track of a session.
@@ -166,6 +190,8 @@ impl FailureContext {
             detail,
             unconfirmed_certificate: None,
             of_multicast: None,
+            is_turned_away: false,
+            is_slow: false,
         }
     }
 
@@ -181,6 +207,12 @@ impl FailureContext {
                 RetryDelay::AfterRefusal,
                 "refused the password (401): check username and password",
             ),
+            // The password was accepted a moment ago.
+            403 if matches!(step, Step::Setup | Step::Play) => self.refused(
+                CameraFailureKind::LogInRefused,
+                RetryDelay::NoSession,
+                "denied access (403) after it had described the stream: check the user's permissions, and close other viewers",
+            ).turned_away(),
             403 => self.refused(
                 CameraFailureKind::LogInRefused,
                 RetryDelay::AfterRefusal,
@@ -202,11 +234,15 @@ impl FailureContext {
                 RetryDelay::NoSession,
                 &format!("has reached its session limit ({code}): close other viewers, or record another of \
                     its streams"),
-            ),
+            ).turned_away(),
             code @ (415 | 461) => self.unsupported(&format!(
                 "can't send this stream as requested ({code}): check its encoding, and transport in this stream's configuration"
             )),
-            code => self.down(&format!("responded to {} with error {code}", method(step))),
+            code => {
+                let failure = self.down(&format!("responded to {} with error {code}", method(step)));
+                // Devices have no common status for a lack of sessions.
+                if step == Step::Describe { failure } else { failure.turned_away() }
+            }
         }
     }
 }
@@ -242,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_include_advice_and_are_retried_slowly() {
+    fn refusals_include_advice_and_only_those_of_a_login_are_retried_slowly() {
         let failure = failed(RtspError::Status(401));
         assert_eq!(
             failure.detail,

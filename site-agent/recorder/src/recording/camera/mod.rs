@@ -16,8 +16,8 @@
 mod backoff;
 mod comeback;
 mod connect;
-mod device;
 mod failure;
+mod identity;
 mod losses;
 mod meter;
 mod multicast;
@@ -54,7 +54,7 @@ pub use crate::onvif::fuzz_response_parsers as fuzz_onvif_response;
 pub use crate::onvif::{Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect};
 pub use crate::source::access::tunnel::{ByteStream, TunnelDialer};
 pub use crate::source::access::{AddressError, AllowedAddresses, own_addresses};
-pub use crate::source::access::{FailedLoginLimit, LoginLimiter};
+pub use crate::source::device::{CameraDevice, DeviceRegistry, FailedLoginLimit, RoomFor};
 pub use crate::source::rtsp::MulticastSession;
 pub(crate) use crate::source::rtsp::arrival_now;
 #[doc(hidden)]
@@ -63,7 +63,7 @@ pub use failure::CameraFailureKind;
 pub use input::address_range::AddressRange;
 pub(crate) use observer::Metadata;
 pub use observer::StreamObserver;
-pub use prepare::{CameraUnavailable, DescribedSession, prepare, test_stream};
+pub use prepare::{CameraUnavailable, DescribedSession, prepare, test_stream, until_described};
 pub use run::{run, run_reconfigurable};
 pub use sample::{StreamSample, sample};
 pub use site_line::{LineFault, LineState, SiteLine};
@@ -150,7 +150,7 @@ pub struct CameraSessionOptions {
     /// Outside it, the camera has no session.
     pub schedule: Option<Schedule>,
     pub addresses: AllowedAddresses,
-    pub login_limiter: Arc<LoginLimiter>,
+    pub devices: Arc<DeviceRegistry>,
     /// Seed for the random delays between attempts.
     pub seed: u64,
     /// Ends such a delay, except after a refused login: another client has freed the camera's session.
@@ -170,11 +170,15 @@ impl CameraSessionOptions {
             is_trial: false,
             schedule: camera.schedule.clone(),
             addresses: camera.addresses.clone(),
-            login_limiter: camera.login_limiter.clone(),
+            devices: camera.devices.clone(),
             seed: wire::clock::seed(),
             connect_now: Arc::default(),
             observer: Arc::default(),
         }
+    }
+
+    pub(crate) fn device(&self) -> CameraDevice {
+        self.devices.of(&self.stream, &self.addresses)
     }
 
     /// Says why, if the camera isn't to be recorded now.
@@ -203,7 +207,7 @@ impl CameraSessionOptions {
     pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
         self.can_continue(other)
             && self.stream.has_same_access(&other.stream)
-            && self.login_limiter == other.login_limiter
+            && self.devices == other.devices
             && self.onvif == other.onvif
             && self.schedule == other.schedule
             && (self.onvif_events, self.is_main) == (other.onvif_events, other.is_main)

@@ -57,6 +57,7 @@ struct Observed {
     has_played: [bool; 2],
     metadata: Option<mpsc::Sender<Metadata>>,
     stands_in: bool,
+    is_turned_away: bool,
     card: Option<CardStatus>,
     /// What the latest attempt has received, or why it has failed.
     multicast: Option<Result<MulticastSession, String>>,
@@ -175,6 +176,15 @@ impl StreamObserver {
 
     pub(crate) fn stands_in(&self) -> bool {
         self.observed.lock().stands_in
+    }
+
+    /// Whether the device can be reached, but hasn't served the latest attempt, as when all its connections are in use.
+    pub fn is_turned_away(&self) -> bool {
+        self.observed.lock().is_turned_away
+    }
+
+    pub(super) fn set_turned_away(&self, is_turned_away: bool) {
+        self.observed.lock().is_turned_away = is_turned_away;
     }
 
     /// Replaces the last listener.

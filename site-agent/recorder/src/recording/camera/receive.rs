@@ -20,6 +20,7 @@ use super::sound_watch::SoundWatch;
 use super::transit::{Received, Transit};
 use super::{CameraEvent, CameraSessionOptions, StreamEndpoint};
 use crate::onvif::KeyframeRequester;
+use crate::source::device::CameraDevice;
 use crate::source::rtsp::{Item, Picture, RtspError, TrackKind};
 use crate::source::stream::quirks::Transport;
 use crate::source::stream::uses_tls;
@@ -53,7 +54,15 @@ pub(super) async fn receive(
 ) -> SessionEnd {
     let now = clock::now();
     let group = playing.multicast.as_ref().map(|session| session.group());
+    let device = task.device();
+    task.observer.set_turned_away(false);
     let mut receiver = Receiver {
+        // A group that stays silent is given up for unicast, however slow its device is.
+        first_frame_timeout: Some(match group {
+            Some(_) => FRAME_TIMEOUT,
+            None => device.timeout(&task.stream).max(FRAME_TIMEOUT),
+        }),
+        device,
         sending: group.and_then(|group| SendingRequest::new(task, group, now)),
         may_begin_midway: group.is_some(),
         sound: playing.sound.as_ref().map(|offer| SoundWatch::new(offer.codec.clone(), now)),
@@ -90,6 +99,9 @@ pub(super) async fn receive(
 struct Receiver<'a> {
     playing: Playing,
     task: &'a CameraSessionOptions,
+    device: CameraDevice,
+    /// How long to wait for the first frame, until that has come. A device may only start its source when it is asked to play.
+    first_frame_timeout: Option<Duration>,
     keyframes: &'a mut KeyframeRequester,
     context: &'a FailureContext,
     events: &'a mpsc::Sender<CameraEvent>,
@@ -130,7 +142,7 @@ impl Receiver<'_> {
     async fn run(&mut self) -> Failure {
         self.limit_window();
         loop {
-            let deadline = self.last_frame + self.blocked + FRAME_TIMEOUT;
+            let deadline = self.last_frame + self.blocked + self.first_frame_timeout.unwrap_or(FRAME_TIMEOUT);
             // If the camera keeps sending audio, the timeout below never fires.
             if clock::now() > deadline {
                 return self.silent();
@@ -167,7 +179,10 @@ impl Receiver<'_> {
         } else {
             String::new()
         };
-        self.context.silent(FRAME_TIMEOUT, &hint)
+        if self.first_frame_timeout.is_some() && last_packet_us.is_none() {
+            self.device.note_timeout(&self.task.stream);
+        }
+        self.context.silent(self.first_frame_timeout.unwrap_or(FRAME_TIMEOUT), &hint)
     }
 
     async fn item(&mut self, item: Item) -> Result<(), Failure> {
@@ -214,6 +229,7 @@ impl Receiver<'_> {
 
     async fn picture(&mut self, Picture { mut frame, lost_packets }: Picture) -> Result<(), Failure> {
         self.last_frame = clock::now();
+        self.note_pace();
         self.blocked = Duration::ZERO;
         let unreadable_packets = std::mem::take(&mut self.unreadable_packets);
         let lost = unreadable_packets > 0 || lost_packets > 0;
@@ -268,6 +284,18 @@ impl Receiver<'_> {
         self.measure(&frame);
         self.send(CameraEvent::Video(frame)).await;
         Ok(())
+    }
+
+    /// Tells the device that a frame has come, and how long the first one has taken.
+    fn note_pace(&mut self) {
+        self.device.note_frame();
+        if self.first_frame_timeout.take().is_some() {
+            let took = clock::since(self.began).saturating_sub(self.blocked);
+            if took > FRAME_TIMEOUT {
+                self.device.note_answer(&self.task.stream, took);
+            }
+            self.device.note_success(&self.task.stream);
+        }
     }
 
     /// Reports the frames that the site's line has cost before this one. Returns whether there are any.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::OptionFuture;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use wire::proto::GapCause;
@@ -13,13 +14,16 @@ use wire::proto::GapCause;
 use super::backoff::{CameraBackoff, HEALTHY_AFTER, RetryDelay};
 use super::comeback::Comeback;
 use super::connect::{Playing, ROUND_TRIPS_MAX, connect, play};
-use super::device::DeviceWatch;
 use super::failure::{Failure, FailureContext};
+use super::identity::IdentityWatch;
 use super::multicast::TransportChoice;
+use super::prepare::ROOM_LEASE;
 use super::receive::{FRAME_TIMEOUT, SessionEnd, receive, send_event};
 use super::{CameraEvent, CameraFailureKind, CameraSessionOptions, DescribedSession, LineFault};
 use crate::onvif::KeyframeRequester;
 use crate::settings::Schedule;
+use crate::settings::defaults::CONNECT_TIMEOUT;
+use crate::source::device::{ConnectionUse, RoomFor};
 use crate::source::rtsp::Teardowns;
 
 /// How long to wait for TEARDOWN before a stop or a new attempt. It goes on in the background.
@@ -51,13 +55,14 @@ pub async fn run_reconfigurable(
     cancel: CancellationToken,
 ) {
     let teardowns = Teardowns::default();
-    let (device, configurations) = (DeviceWatch::default(), tasks.clone());
+    let identity = IdentityWatch::default();
+    let configurations = tasks.clone();
     tokio::select! {
         biased;
         () = cancel.cancelled() => {}
         () = events.closed() => {}
-        never = device.report(configurations, &events) => match never {},
-        never = follow_schedule(&mut tasks, prepared, &teardowns, &device, &events) => match never {},
+        never = identity.report(configurations, &events) => match never {},
+        never = follow_schedule(&mut tasks, prepared, &teardowns, &identity, &events) => match never {},
     }
     // The session was dropped, which has started its TEARDOWN.
     wait_until_closed(&teardowns).await;
@@ -68,7 +73,7 @@ async fn follow_schedule(
     tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>,
     mut prepared: Option<DescribedSession>,
     teardowns: &Teardowns,
-    device: &DeviceWatch,
+    identity: &IdentityWatch,
     events: &mpsc::Sender<CameraEvent>,
 ) -> Infallible {
     let (mut schedules, mut pause) = (tasks.clone(), None::<String>);
@@ -76,6 +81,7 @@ async fn follow_schedule(
         let (prepared, observer) = (prepared.take(), tasks.borrow().observer.clone());
         if let Some(detail) = pause.clone() {
             observer.end_session(&detail, false, None);
+            observer.set_turned_away(false);
             let (cause, problem) = (GapCause::NotScheduled, CameraFailureKind::Down);
             send_event(events, CameraEvent::Down { cause, problem, detail }).await;
         }
@@ -83,7 +89,7 @@ async fn follow_schedule(
         pause = tokio::select! {
             biased;
             next = next_pause(&mut schedules, pause) => next,
-            never = keep_connected(tasks, prepared, teardowns, device, events), if !is_paused => match never {},
+            never = keep_connected(tasks, prepared, teardowns, identity, events), if !is_paused => match never {},
         };
     }
 }
@@ -110,7 +116,7 @@ async fn keep_connected(
     tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>,
     mut prepared: Option<DescribedSession>,
     teardowns: &Teardowns,
-    device: &DeviceWatch,
+    identity: &IdentityWatch,
     events: &mpsc::Sender<CameraEvent>,
 ) -> Infallible {
     let mut backoff = CameraBackoff::new(tasks.borrow().seed);
@@ -118,23 +124,18 @@ async fn keep_connected(
     let mut keyframes = KeyframeRequester::new();
     let mut transports = TransportChoice::default();
     let mut comeback = Comeback::default();
+    let mut is_first = true;
     loop {
         let configured = tasks.borrow_and_update().clone();
         let task = transports.next_session(&configured);
         let context = FailureContext::new(&task.stream.url, task.stream.credentials.is_some());
-        let first = match prepared.take().and_then(DescribedSession::fresh) {
-            // If the camera has closed this connection, a new one is opened.
-            Some(session) => {
-                let limit = PREPARED_TIMEOUT + ROUND_TRIPS_MAX * task.observer.round_trip();
-                tokio::time::timeout(limit, play(&task, &context, session, teardowns))
-                    .await
-                    .ok()
-                    .and_then(Result::ok)
-            }
-            None => None,
-        };
+        let device = task.device();
+        device.until_free(ConnectionUse::Session).await;
         let session = async {
-            let playing = match first {
+            let first = OptionFuture::from(
+                prepared.take().map(|ready| play_prepared(&task, &context, ready, teardowns)),
+            );
+            let playing = match first.await.flatten() {
                 Some(playing) => playing,
                 None => match connect_to_restarting(&task, &context, teardowns, &mut comeback).await {
                     Ok(playing) => playing,
@@ -143,13 +144,15 @@ async fn keep_connected(
                     }
                 },
             };
+            let _held = device.hold(ConnectionUse::Session);
             let keyframe = keyframes.request(task.onvif());
+            let address = playing.address;
+            let ended_by_us = |failure| SessionEnd { failure, connected: true, healthy_for: HEALTHY_AFTER };
             tokio::select! {
-                never = device.ask(&task, keyframe) => match never {},
+                never = identity.ask(&task, address, keyframe) => match never {},
                 ended = receive(playing, (&task, &context), &mut keyframes, events) => ended,
-                () = needs_another_session(tasks, &configured) => {
-                    SessionEnd { failure: context.reconfigured(), connected: true, healthy_for: HEALTHY_AFTER }
-                }
+                () = needs_another_session(tasks, &configured) => ended_by_us(context.reconfigured()),
+                () = device.until_wanted_by_others(ConnectionUse::Session) => ended_by_us(context.gave_way()),
             }
         };
         // A panic over what a camera sent must not end its recording for good.
@@ -159,10 +162,26 @@ async fn keep_connected(
             connected: true,
             healthy_for: Duration::ZERO,
         });
-        let is_accident = ended.failure != context.reconfigured();
-        let Failure { cause, problem, retry, detail, unconfirmed_certificate, of_multicast } =
-            blame_line(ended.failure, &task);
+        let is_accident = ended.failure != context.reconfigured() && ended.failure != context.gave_way();
+        let Failure {
+            cause,
+            problem,
+            retry,
+            detail,
+            unconfirmed_certificate,
+            of_multicast,
+            is_turned_away,
+            is_slow,
+        } = blame_line(ended.failure, &task);
         task.observer.end_session(&detail, is_accident, unconfirmed_certificate);
+        task.observer.set_turned_away(is_turned_away);
+        if is_turned_away {
+            device.ask_for_room(RoomFor::Other, ROOM_LEASE);
+        }
+        // A trial ends at its first failure, so a slow device gets its longer wait before that.
+        if std::mem::take(&mut is_first) && task.is_trial && is_slow {
+            continue;
+        }
         if ended.connected {
             reported = None;
         }
@@ -192,6 +211,18 @@ async fn keep_connected(
             comeback = Comeback::default();
         }
     }
+}
+
+/// Plays a connection that was opened in advance. `None` if the camera has closed it, so that a new one is needed.
+async fn play_prepared(
+    task: &CameraSessionOptions,
+    context: &FailureContext,
+    prepared: DescribedSession,
+    teardowns: &Teardowns,
+) -> Option<Playing> {
+    let slowness = task.device().timeout(&task.stream).saturating_sub(CONNECT_TIMEOUT);
+    let limit = PREPARED_TIMEOUT + slowness + ROUND_TRIPS_MAX * task.observer.round_trip();
+    tokio::time::timeout(limit, play(task, context, prepared.fresh()?, teardowns)).await.ok()?.ok()
 }
 
 /// A camera isn't blamed for its silence if the whole site was silent meanwhile.

@@ -115,7 +115,7 @@ impl Task {
         self.metadata_state = self.metadata_state.filter(|_| options.metadata);
         let service = options.onvif.as_ref().map(|onvif| onvif.service());
         let subscriber = (is_wanted && options.onvif_events)
-            .then(|| Subscriber::new(service, &options.stream, &options.addresses, &options.login_limiter));
+            .then(|| Subscriber::new(service, &options.stream, &options.addresses, &options.devices));
         if subscriber.as_ref() != self.subscription.as_ref().map(|known| &known.subscriber) {
             (self.subscription, self.channel) = (subscriber.map(Subscription::new), None);
             seen.extend(self.detections.lose(Way::PullPoint, now()));

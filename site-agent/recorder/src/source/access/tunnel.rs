@@ -23,6 +23,10 @@ pub trait TunnelDialer: Send + Sync {
     fn name(&self) -> &str;
     /// Whether it is known from another source that the camera needs its password in plain text.
     fn allows_plaintext_login(&self, stream: &StreamId) -> bool;
+    /// Whether the other end is known to open tunnels to this stream. One probe then speaks for all such streams of a device.
+    fn passes(&self, _: &StreamId) -> bool {
+        false
+    }
     /// Whether tunnels to the card of this stream's camera would be opened.
     fn passes_replay(&self, stream: &StreamId) -> bool;
     /// [`wire::gateway::FILTER_VERSION`] at the other end.

@@ -21,6 +21,9 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// answering, and would keep it slow.
 const LATE_ANSWERS_MAX: u32 = 3;
 
+/// A device needs a moment to notice that a probe's connection is closed, and to have room for another.
+pub(crate) const CLOSING_TIME: Duration = Duration::from_millis(100);
+
 /// For `tests/fuzz`.
 pub fn is_rtsp_response(bytes: &[u8]) -> bool {
     matches!(rtsp::parse_response(bytes), Ok(Some(_)))
@@ -53,6 +56,16 @@ impl ProbeAddress {
             uses_tls: uses_tls(&stream.url),
             addresses: addresses.clone(),
         })
+    }
+
+    /// Whether a probe of one says as much about the other, given that both are at one device.
+    pub(crate) fn speaks_for(&self, other: &Self) -> bool {
+        let is_passed =
+            |stream: &StreamId| self.addresses.tunnels().is_none_or(|dialer| dialer.passes(stream));
+        self.uses_tls == other.uses_tls
+            && self.addresses == other.addresses
+            && is_passed(&self.stream)
+            && is_passed(&other.stream)
     }
 }
 
@@ -101,6 +114,11 @@ impl Prober {
             });
         }
         answer
+    }
+
+    pub(crate) fn disconnect(&mut self) {
+        self.connection = None;
+        self.handshake = JoinSet::new();
     }
 
     pub(crate) fn is_connected(&self) -> bool {

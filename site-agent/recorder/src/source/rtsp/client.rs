@@ -1,6 +1,7 @@
 //! One RTSP connection: sends requests with the login, and reads what comes back.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::io::AsyncReadExt;
@@ -12,8 +13,8 @@ use super::http_tunnel::HttpTunnel;
 use super::login::{Challenge, Login};
 use super::message::{Head, Message, Reader, Response};
 use super::transport::{Route, write_all};
-use crate::source::access::login_limiter::AuthScheme;
 use crate::source::access::tunnel::ByteStream;
+use crate::source::device::login::{AuthScheme, SessionLogin};
 
 const READ_BYTES: usize = 32 << 10;
 /// Of packets that come before the answer to PLAY.
@@ -34,10 +35,14 @@ pub(super) struct Client {
     http: Option<HttpTunnel>,
     reader: Reader,
     sequence: u32,
+    /// How often the connection was replaced.
+    reconnects: u32,
     login: Option<Login>,
     challenge: Option<Challenge>,
     /// Whether the camera has accepted the password.
     is_logged_in: bool,
+    /// Whether requests go without the password, because it was refused in a running session.
+    is_login_withheld: bool,
     /// Whether it has answered on this connection.
     has_answered: bool,
     early: VecDeque<(u8, Bytes)>,
@@ -52,9 +57,11 @@ impl Client {
             http: None,
             reader: Reader::default(),
             sequence: 0,
+            reconnects: 0,
             login,
             challenge: None,
             is_logged_in: false,
+            is_login_withheld: false,
             has_answered: false,
             early: VecDeque::new(),
         })
@@ -77,6 +84,7 @@ impl Client {
             None => self.route.open().await?,
         };
         (self.reader, self.has_answered) = (Reader::default(), false);
+        self.reconnects = self.reconnects.wrapping_add(1);
         Ok(())
     }
 
@@ -84,6 +92,7 @@ impl Client {
     pub(super) async fn request(&mut self, request: &Request<'_>) -> Result<Response, RtspError> {
         let mut may_renew = true;
         loop {
+            let connection = self.reconnects;
             let response = self.exchange(request).await?;
             // A web server gets the password only with a request that it understands.
             let is_web_server =
@@ -104,6 +113,10 @@ impl Client {
                 {
                     (self.challenge, may_renew) = (Some(challenge), false);
                 }
+                // It keeps hanging up, as a full device does, and its nonces are valid for one connection only.
+                Some(_) if self.is_logged_in && self.reconnects != connection => {
+                    return Err(RtspError::Closed);
+                }
                 _ => {
                     self.is_logged_in |= has_sent_password && ![401, 403].contains(&response.status);
                     attempt.handle_response(response.status).await;
@@ -115,15 +128,40 @@ impl Client {
 
     /// Takes the new nonce from a 401 in mid-session. Returns whether a request is worth repeating.
     pub(super) fn renew_nonce(&mut self, head: &Head) -> bool {
-        let challenge = Challenge::of(head).ok().filter(|challenge| challenge.scheme == AuthScheme::Digest);
-        let is_renewed = challenge.is_some() && self.is_logged_in && self.login.is_some();
-        self.challenge = challenge.filter(|_| is_renewed).or(self.challenge.take());
-        is_renewed
+        let Some(known) = self.challenge.as_mut().filter(|_| !self.is_login_withheld) else { return false };
+        let is_new = |offered: &Challenge| offered.scheme == AuthScheme::Digest && !offered.repeats(known);
+        Challenge::of(head).ok().filter(is_new).map(|offered| *known = offered).is_some()
     }
 
-    /// The password was changed at the camera, and sending the old one again would lock this machine out.
-    pub(super) fn forget_login(&mut self) {
-        (self.login, self.challenge) = (None, None);
+    /// Finds out whether the next request within the session carries the password. It waits for the requests of other sessions
+    /// for at most `wait_max`.
+    pub(super) fn turn_in_session(&mut self, wait_max: Duration) -> SessionLogin {
+        let login = self.login.as_ref().filter(|_| self.challenge.is_some());
+        let turn = login.map_or(SessionLogin::Send, |login| login.attempt.turn_in_session(wait_max));
+        self.is_login_withheld = turn == SessionLogin::Withheld;
+        turn
+    }
+
+    /// The camera has accepted a request within the session. Only a request for parameters shows that the password is right.
+    pub(super) fn note_accepted(&self, method: &str) {
+        self.sent_login()
+            .iter()
+            .for_each(|login| login.attempt.accepted_in_session(method.ends_with("PARAMETER")));
+    }
+
+    /// The camera has refused the login of a request within the session.
+    pub(super) fn note_refused(&self) {
+        self.sent_login().iter().for_each(|login| login.attempt.refused_in_session());
+    }
+
+    /// The login that requests carry at present.
+    fn sent_login(&self) -> Option<&Login> {
+        self.login.as_ref().filter(|_| self.challenge.is_some() && !self.is_login_withheld)
+    }
+
+    /// Whether packets can go within the connection. Within a POST, they make live555 misread the requests that follow.
+    pub(super) fn carries_packets(&self) -> bool {
+        self.http.is_none() && !self.route.has_first_filter()
     }
 
     /// Some cameras close the connection after an answer, above all after a 401. Before there is a session, a new one will do.
@@ -172,7 +210,9 @@ impl Client {
         if let Some(session) = &self.session {
             text += &format!("Session: {session}\r\n");
         }
-        if let (Some(login), Some(challenge)) = (&self.login, &mut self.challenge) {
+        if let (Some(login), Some(challenge), false) =
+            (&self.login, &mut self.challenge, self.is_login_withheld)
+        {
             text += &login.header(challenge, method, url.as_str())?;
         }
         self.write(&(text + "\r\n")).await?;

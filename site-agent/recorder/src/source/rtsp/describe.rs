@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use url::Url;
 
@@ -12,7 +13,7 @@ use super::message::Response;
 use super::transcript::Transcript;
 use super::transport::Route;
 use crate::source::access::AllowedAddresses;
-use crate::source::access::login_limiter::LoginAttempt;
+use crate::source::device::login::LoginAttempt;
 use crate::source::stream::{Quirks, Stream, address_of};
 
 const REDIRECTS_MAX: usize = 3;
@@ -26,6 +27,8 @@ pub(crate) struct SessionOptions<'a> {
     pub(crate) addresses: &'a AllowedAddresses,
     pub(crate) log_in: Arc<LoginAttempt>,
     pub(crate) transcript: Transcript,
+    /// It is set once a connection is made, which tells a slow device from an absent one.
+    pub(crate) has_connected: &'a AtomicBool,
 }
 
 pub(super) struct Answered {
@@ -145,7 +148,7 @@ async fn connect(
                 );
                 return Err(RtspError::Unsupported(what));
             }
-            done => return done,
+            done => return done.inspect(|_| options.has_connected.store(true, Ordering::Relaxed)),
         }
     }
     Err(failed)

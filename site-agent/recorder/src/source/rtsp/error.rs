@@ -5,7 +5,7 @@ use std::io;
 use wire::camera_tls::{Fingerprint, HandshakeError};
 
 use crate::source::access::AddressError;
-use crate::source::access::login_limiter::LoginDenied;
+use crate::source::device::login::LoginDenied;
 
 #[derive(Debug)]
 pub(crate) enum RtspError {

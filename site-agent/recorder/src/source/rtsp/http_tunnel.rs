@@ -12,8 +12,8 @@ use super::error::RtspError;
 use super::login::{Challenge, Login};
 use super::message::{HEAD_BYTES_MAX, Head, leading_number};
 use super::transport::{Route, write_all};
-use crate::source::access::login_limiter::AuthScheme;
 use crate::source::access::tunnel::ByteStream;
+use crate::source::device::login::AuthScheme;
 
 const GET_HEADERS: &str = "Accept: application/x-rtsp-tunnelled\r\n";
 /// Servers ignore this length, which all clients state and then exceed.

@@ -6,7 +6,7 @@ use http_auth::{PasswordClient, PasswordParams};
 
 use super::error::RtspError;
 use super::message::Head;
-use crate::source::access::login_limiter::{AuthScheme, LoginAttempt};
+use crate::source::device::login::{AuthScheme, LoginAttempt};
 use crate::source::stream::Credentials;
 
 pub(super) struct Login {
@@ -36,9 +36,16 @@ pub(super) struct Challenge {
     pub(super) scheme: AuthScheme,
     /// The password was right, but the nonce has expired.
     pub(super) is_stale: bool,
+    /// Its parameters, if they alone decide the answer. With `qop`, each answer is another.
+    fixed: Option<String>,
 }
 
 impl Challenge {
+    /// Whether answering this would only repeat the answer to `earlier`.
+    pub(super) fn repeats(&self, earlier: &Self) -> bool {
+        !self.is_stale && self.fixed.is_some() && self.fixed == earlier.fixed
+    }
+
     /// A camera that offers a digest which can't be made gets nothing instead. The error continues "the camera …".
     pub(super) fn of(head: &Head) -> Result<Self, &'static str> {
         let offers: Vec<&str> = head.all("WWW-Authenticate").flat_map(offers).collect();
@@ -51,7 +58,7 @@ impl Challenge {
         let basic = offers.iter().any(|offer| strip_scheme(offer, "basic").is_some());
         let client = basic.then(|| PasswordClient::try_from("Basic realm=\"\"").ok()).flatten();
         let client = client.ok_or("asks for a login (401), but offers neither Digest nor Basic")?;
-        Ok(Self { client, scheme: AuthScheme::Basic, is_stale: false })
+        Ok(Self { client, scheme: AuthScheme::Basic, is_stale: false, fixed: None })
     }
 }
 
@@ -114,6 +121,7 @@ fn digest(parameters: &str) -> Option<Challenge> {
         client: PasswordClient::try_from(header.as_str()).ok()?,
         scheme: AuthScheme::Digest,
         is_stale,
+        fixed: get("qop").is_none_or(str::is_empty).then_some(header),
     })
 }
 

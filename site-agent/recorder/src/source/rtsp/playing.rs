@@ -12,13 +12,14 @@ use tokio::time::Sleep;
 use super::client::Request;
 use super::error::RtspError;
 use super::keep_alive::{KeepAlive, Reaction};
-use super::message::Message;
+use super::message::{Message, Response};
 use super::replay_times::ReplayProgress;
 use super::reports::{ReportTolerance, Reporter};
-use super::teardown::OpenSession;
+use super::teardown::{OpenSession, TURN_POLL};
 use super::track::{Item, Track, TrackKind};
 use super::transcript::Transcript;
 use super::transport::Delivery;
+use crate::source::device::login::SessionLogin;
 use crate::source::stream::Quirks;
 use crate::source::stream::quirks::UnassignedChannelData;
 
@@ -169,18 +170,7 @@ impl Playing {
     async fn step(&mut self) -> Result<(), RtspError> {
         match self.open.client().buffered() {
             Some(Message::Packet { channel, bytes }) => return self.interleaved(channel, bytes),
-            Some(Message::Response(answer)) => {
-                let is_worth_repeating = match self.keep_alive.answered(&answer) {
-                    Reaction::Wait => false,
-                    Reaction::SendAgain => true,
-                    Reaction::LogInAgain => self.open.client().renew_nonce(&answer.head),
-                    Reaction::StopLoggingIn => {
-                        self.open.client().forget_login();
-                        false
-                    }
-                };
-                return if is_worth_repeating { self.send_keep_alive().await } else { Ok(()) };
-            }
+            Some(Message::Response(answer)) => return self.handle_answer(&answer).await,
             // A gateway lets only requests through.
             Some(Message::Request(head)) if self.open.client().route.address().is_some() => {
                 let answer = format!("RTSP/1.0 200 OK\r\nCSeq: {}\r\n\r\n", head.number("CSeq").unwrap_or(0));
@@ -191,11 +181,7 @@ impl Playing {
         }
         tokio::select! {
             biased;
-            () = &mut self.keep_alive_due => {
-                let next = wire::clock::now() + keep_alive_interval(&self.open);
-                self.keep_alive_due.as_mut().reset(next.into());
-                self.send_keep_alive().await
-            }
+            () = &mut self.keep_alive_due => self.keep_alive_in_turn().await,
             () = until_due(&mut self.reports) => {
                 self.send_reports().await;
                 Ok(())
@@ -216,7 +202,7 @@ impl Playing {
         let next = wire::clock::now() + reports.reporter.interval();
         reports.due.as_mut().reset(next.into());
         let client = self.open.client();
-        let may_interleave = reports.tolerance.bears_reports() && !client.route.has_first_filter();
+        let may_interleave = reports.tolerance.bears_reports() && client.carries_packets();
         for (delivery, track) in &mut self.tracks {
             let report = reports.reporter.report(track.reception.take_block(wire::clock::boot_us()));
             match delivery {
@@ -231,10 +217,42 @@ impl Playing {
         }
     }
 
+    /// The sessions of a device take turns, so that a changed password fails in only one of them.
+    async fn keep_alive_in_turn(&mut self) -> Result<(), RtspError> {
+        let interval = keep_alive_interval(&self.open);
+        let turn = self.open.client().turn_in_session(interval / 4);
+        let next = wire::clock::now() + if turn == SessionLogin::Wait { TURN_POLL } else { interval };
+        self.keep_alive_due.as_mut().reset(next.into());
+        match turn {
+            SessionLogin::Wait => Ok(()),
+            SessionLogin::Send => self.send_keep_alive().await,
+            // Most cameras take this without a login. Its answer can tell us nothing.
+            SessionLogin::Withheld => self.send("OPTIONS").await.map(drop),
+        }
+    }
+
+    async fn handle_answer(&mut self, answer: &Response) -> Result<(), RtspError> {
+        let client = self.open.client();
+        match self.keep_alive.answered(answer) {
+            Reaction::Ignore => {}
+            Reaction::Done(method) => client.note_accepted(method),
+            Reaction::SendAgain => return self.send_keep_alive().await,
+            Reaction::LogInAgain if client.renew_nonce(&answer.head) => return self.send_keep_alive().await,
+            Reaction::LogInAgain | Reaction::Refused => client.note_refused(),
+        }
+        Ok(())
+    }
+
     async fn send_keep_alive(&mut self) -> Result<(), RtspError> {
+        let method = self.keep_alive.method();
+        let sequence = self.send(method).await?;
+        self.keep_alive.sent(method, sequence);
+        Ok(())
+    }
+
+    async fn send(&mut self, method: &'static str) -> Result<u32, RtspError> {
         let url = self.open.url.clone();
-        let request = Request { method: self.keep_alive.next_method(), url: &url, headers: "" };
-        self.open.client().send(&request).await.map(drop)
+        self.open.client().send(&Request { method, url: &url, headers: "" }).await
     }
 
     fn interleaved(&mut self, channel: u8, bytes: Bytes) -> Result<(), RtspError> {

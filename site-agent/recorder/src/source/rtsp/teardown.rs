@@ -10,10 +10,13 @@ use wire::backoff::Backoff;
 use super::client::{Client, Request};
 use super::error::RtspError;
 use super::message::Message;
+use crate::source::device::login::SessionLogin;
 use crate::source::stream::quirks::Teardown;
 
 const FIRST_ATTEMPT: Duration = Duration::from_secs(1);
 const ATTEMPT_MAX: Duration = Duration::from_secs(16);
+/// How often a request within a session asks whether its turn with the password has come.
+pub(super) const TURN_POLL: Duration = Duration::from_millis(20);
 
 /// The ends of one stream's sessions that are under way.
 #[derive(Clone, Default)]
@@ -97,7 +100,10 @@ async fn tear_down(mut client: Client, url: Url, insists: bool) {
 
 /// Any answer but a new nonce is the camera's last word.
 async fn attempt(client: &mut Client, url: &Url) -> Result<(), RtspError> {
-    for _ in 0..2 {
+    while client.turn_in_session(FIRST_ATTEMPT / 2) == SessionLogin::Wait {
+        tokio::time::sleep(TURN_POLL).await;
+    }
+    for may_renew in [true, false] {
         let sent = client.send(&Request { method: "TEARDOWN", url, headers: "" }).await?;
         let answer = loop {
             match client.read().await? {
@@ -110,9 +116,12 @@ async fn attempt(client: &mut Client, url: &Url) -> Result<(), RtspError> {
                 _ => {}
             }
         };
-        if answer.status != 401 || !client.renew_nonce(&answer.head) {
-            break;
+        match answer.status {
+            401 if may_renew && client.renew_nonce(&answer.head) => continue,
+            401 => client.note_refused(),
+            _ => client.note_accepted("TEARDOWN"),
         }
+        break;
     }
     Ok(())
 }

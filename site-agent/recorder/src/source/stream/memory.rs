@@ -17,9 +17,9 @@ use wire::camera_tls::Fingerprint;
 use wire::{StreamId, UnixMicros};
 
 use super::address_of;
+use super::identity::DeviceIdentity;
 pub use devices::AcceptError;
 use devices::{KnownDevice, camera_key};
-pub(crate) use devices::{NO_SERIAL, is_same_serial};
 
 /// A planned rate is lowered only after this long, so that a quiet night doesn't count.
 const RATE_PERIOD: Duration = Duration::from_secs(24 * 3600);
@@ -60,6 +60,9 @@ struct Pin {
 struct StreamHabits {
     udp_only: bool,
     rate: Option<PlannedRate>,
+    /// The timeout that the device needs, if the configured one is too short for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    timeout_s: Option<u64>,
 }
 
 /// It follows the peaks in few steps, because each step is an entry in the hub's control log.
@@ -91,12 +94,14 @@ impl PlannedRate {
 /// What a standby needs to know of a stream, besides its settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamFacts {
-    /// Manufacturer and serial number of the device that is known as the camera.
-    pub serial: Option<String>,
+    /// The device that is known as the camera.
+    pub device: Option<DeviceIdentity>,
     pub certificate: Option<Fingerprint>,
     /// The camera refuses to send within the RTSP connection.
     pub udp_only: bool,
     pub rate_bps: Option<u64>,
+    /// How long to wait for each step, if the device has needed longer than is configured.
+    pub timeout: Option<Duration>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -144,8 +149,9 @@ impl CameraMemory {
         StreamFacts {
             certificate: learnt.certificates.get(&device_key(stream, url)).map(|pin| pin.fingerprint),
             udp_only: habits.udp_only,
-            serial: learnt.devices.get(&camera_key(stream, url)).map(|device| device.serial.clone()),
+            device: learnt.devices.get(&camera_key(stream, url)).map(KnownDevice::expected),
             rate_bps: habits.rate.map(|rate| rate.bps),
+            timeout: habits.timeout_s.map(Duration::from_secs),
         }
     }
 
@@ -193,6 +199,12 @@ impl CameraMemory {
 
     pub(crate) fn note_transport(&self, stream: &StreamId, url: &Url, udp_only: bool) {
         self.update_habits(stream, url, |habits| habits.udp_only = udp_only);
+    }
+
+    pub(crate) fn note_timeout(&self, stream: &StreamId, url: &Url, needed: Duration) {
+        self.update_habits(stream, url, |habits| {
+            habits.timeout_s = habits.timeout_s.max(Some(needed.as_secs()))
+        });
     }
 
     pub(crate) fn note_rate(&self, stream: &StreamId, url: &Url, bps: u64) {

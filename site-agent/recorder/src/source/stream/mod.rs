@@ -1,5 +1,6 @@
 //! Settings of one stream of a camera.
 
+mod identity;
 mod memory;
 pub mod quirks;
 
@@ -9,8 +10,9 @@ use service::config::Secret;
 use url::Url;
 use wire::{ReplicationMode, StreamId};
 
+pub(crate) use identity::NO_SERIAL;
+pub use identity::{DeviceIdentity, DeviceMacs, Likeness};
 pub use memory::{AcceptError, CameraMemory, ConfirmError, MemoryChanges, StreamFacts};
-pub(crate) use memory::{NO_SERIAL, is_same_serial};
 pub use quirks::Quirks;
 
 /// Host and port of an RTSP URL.
@@ -35,7 +37,7 @@ pub struct Stream {
     /// Whether and when the stream is sent to the hub.
     pub replicate: ReplicationMode,
     pub credentials: Option<Credentials>,
-    /// Timeout of each request until the stream plays.
+    /// The least timeout of each step until the stream plays. It grows for a device that needs longer.
     pub connect_timeout: Duration,
     pub quirks: Quirks,
     pub knowledge: Knowledge,
@@ -68,6 +70,16 @@ impl Stream {
             Knowledge::Own(memory) => memory.facts(&self.id, &self.url),
             Knowledge::Told(facts) => facts.clone(),
         }
+    }
+
+    /// The device that has answered last at its address, if this machine remembers one.
+    pub fn last_device(&self) -> Option<DeviceIdentity> {
+        self.memory()?.last_device(&self.id, &self.url)
+    }
+
+    /// The timeout of each step: the configured one, unless the device is known to need longer.
+    pub fn known_timeout(&self) -> Duration {
+        self.facts().timeout.map_or(self.connect_timeout, |needed| needed.max(self.connect_timeout))
     }
 
     /// What a standby has to reserve: the measured rate, unless a higher one is stated.

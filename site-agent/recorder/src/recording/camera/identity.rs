@@ -4,6 +4,7 @@
 
 use std::convert::Infallible;
 use std::future::pending;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use api::status::OtherDevice;
@@ -11,28 +12,31 @@ use futures::future::OptionFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use url::Url;
+use wire::gateway::MacAddress;
 
 use super::receive::send_event;
 use super::{CameraEvent, CameraSessionOptions};
 use crate::onvif::identify;
-use crate::source::stream::{CameraMemory, Knowledge, MemoryChanges, NO_SERIAL, is_same_serial};
+use crate::source::stream::{CameraMemory, DeviceIdentity, Knowledge, MemoryChanges};
 
-/// The URL of the stream's latest session whose device has answered, and its serial number.
+/// The URL of the stream's latest session whose device has answered, and that device.
 #[derive(Default)]
-pub(super) struct DeviceWatch(watch::Sender<Option<(Url, String)>>);
+pub(super) struct IdentityWatch(watch::Sender<Option<(Url, DeviceIdentity)>>);
 
-impl DeviceWatch {
-    /// Runs beside a session. A keyframe comes first, since recording waits for that.
+impl IdentityWatch {
+    /// Runs beside a session with the device at `address`. A keyframe comes first, since recording waits for that.
     pub(super) async fn ask(
         &self,
         task: &CameraSessionOptions,
+        address: Option<SocketAddr>,
         keyframe: Option<JoinHandle<()>>,
     ) -> Infallible {
         OptionFuture::from(keyframe).await;
         if let Some(service) = task.onvif().filter(|_| !task.is_trial)
-            && let Some(serial) = identify(service).await
+            && let Some(mut found) = identify(service).await
         {
-            let (stream, found) = (&task.stream, serial.unwrap_or_else(|| NO_SERIAL.to_owned()));
+            found.macs.seen = address.and_then(|address| MacAddress::of_neighbor(address.ip()).ok()?);
+            let stream = &task.stream;
             if let Some(memory) = stream.memory() {
                 memory.note_device(&stream.id, &stream.url, &found);
             }
@@ -77,9 +81,13 @@ impl DeviceWatch {
             _ if task.onvif.is_none() || task.is_trial => None,
             Knowledge::Own(memory) => memory.other_device(&stream.id, &stream.url),
             Knowledge::Told(facts) => {
-                let (expected, (url, found)) = (facts.serial.clone()?, self.0.borrow().clone()?);
-                let is_other = url == stream.url && !is_same_serial(&expected, &found);
-                is_other.then_some(OtherDevice { expected, found, moved_to: None })
+                let expected = facts.device.as_ref()?;
+                let (url, found) = self.0.borrow().clone()?;
+                (url == stream.url && found.differs_from(expected)).then(|| OtherDevice {
+                    expected: expected.name_beside(&found),
+                    found: found.name_beside(expected),
+                    moved_to: None,
+                })
             }
         }
     }

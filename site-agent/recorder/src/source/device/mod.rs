@@ -1,0 +1,281 @@
+//! What a machine knows about each device that it talks to.
+//!
+//! A device is whatever answers at one host and port. It may be a single camera, or an NVR whose channels are many
+//! cameras. Its streams share its logins, its connections and its speed, so a site's recorder, a standby and a partner all
+//! go through a [`CameraDevice`] for each session, trial and probe.
+//!
+//! | module | what it knows |
+//! |---|---|
+//! | `login` | whether a request may carry the password now, and what came of it |
+//! | `login_rules` | which refusals are the password's fault, and how often to try again (pure) |
+//! | `login_history` | the refusals, over a restart |
+//! | `turns` | which request tries a password, while the others wait for its outcome |
+//! | `room` | the connections that this machine has, and when it leaves them to a recording (pure) |
+//! | `pace` | how long the device needs for an answer (pure) |
+//!
+//! Which device it is, and how long it needs, must reach standbys too. They are kept in the
+//! [`CameraMemory`](super::stream::CameraMemory).
+
+pub(crate) mod login;
+mod login_history;
+mod login_rules;
+mod pace;
+mod room;
+mod turns;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+use url::Url;
+use wire::clock;
+
+use super::access::AllowedAddresses;
+use super::stream::{Credentials, Stream, address_of};
+use login_history::{LoginHistory, LoginKey};
+pub use login_rules::FailedLoginLimit;
+use login_rules::PasswordUse;
+use pace::Pace;
+pub(crate) use room::ConnectionUse;
+use room::Room;
+pub use room::RoomFor;
+use turns::Turns;
+
+/// Beyond this number, devices that are not in use are forgotten.
+const DEVICES_MAX: usize = 16_384;
+/// The same for the passwords of one device.
+const PASSWORDS_MAX: usize = 256;
+
+/// All devices that a machine talks to in one role, and its budget of failed logins at each.
+pub struct DeviceRegistry {
+    budget: FailedLoginLimit,
+    history: Arc<LoginHistory>,
+    devices: Arc<Mutex<BTreeMap<DeviceAddress, Arc<DeviceState>>>>,
+}
+
+/// Sites share addresses, so a device behind a tunnel is known by that tunnel too.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct DeviceAddress {
+    tunnel: Option<String>,
+    host: String,
+    port: u16,
+}
+
+#[derive(Default)]
+struct DeviceState {
+    passwords: Mutex<BTreeMap<LoginKey, Arc<PasswordState>>>,
+    room: watch::Sender<Room>,
+    pace: Mutex<Pace>,
+    /// It wakes those who wait whenever a session receives a frame.
+    frames: Notify,
+    /// Held during a trial, so that trials never take more than one connection.
+    trial: tokio::sync::Mutex<()>,
+}
+
+/// What this process has seen of one password at one device.
+#[derive(Default)]
+struct PasswordState {
+    usage: Mutex<PasswordUse>,
+    /// The turns of logins that open a session.
+    logins: Arc<Turns>,
+    /// The turns of requests within running sessions. They are apart, so that a dead session delays no new one.
+    requests: Arc<Turns>,
+}
+
+impl DeviceRegistry {
+    /// Makes a registry that forgets refused logins on exit.
+    pub fn in_memory(budget: FailedLoginLimit) -> Self {
+        Self { budget, history: Arc::default(), devices: Arc::default() }
+    }
+
+    /// Loads the refused logins from `file`. Anybody with the file and `key` can test guesses against its hashes.
+    pub fn open(file: PathBuf, key: [u8; 32], budget: FailedLoginLimit) -> Self {
+        Self { budget, history: Arc::new(LoginHistory::open(file, key)), devices: Arc::default() }
+    }
+
+    /// Shares all that is known, but with another budget.
+    pub fn with_budget(&self, budget: FailedLoginLimit) -> Self {
+        Self { budget, history: self.history.clone(), devices: self.devices.clone() }
+    }
+
+    /// Returns the device that serves a stream.
+    pub fn of(&self, stream: &Stream, addresses: &AllowedAddresses) -> CameraDevice {
+        let (host, port) = address_of(&stream.url);
+        let tunnel = addresses.tunnels().map(|dialer| dialer.name().to_owned());
+        let address = DeviceAddress { tunnel, host: host.to_ascii_lowercase(), port };
+        let mut devices = self.devices.lock();
+        if devices.len() >= DEVICES_MAX && !devices.contains_key(&address) {
+            devices.retain(|_, device| Arc::strong_count(device) > 1);
+        }
+        CameraDevice(devices.entry(address).or_default().clone())
+    }
+
+    /// Whether the camera has accepted this stream's password, and has never asked for a digest.
+    pub fn uses_plaintext(&self, stream: &Stream) -> bool {
+        let keys = self.history.keys_of(stream, None);
+        self.history.record(keys.password).worked && !self.history.record(keys.user).used_digest
+    }
+
+    /// Runs `attempt` and remembers if it ends in `refusal`. If the service has refused this login recently, returns
+    /// how long to wait instead.
+    pub(crate) async fn limit_onvif<T, E: PartialEq>(
+        &self,
+        service: &Url,
+        login: &Credentials,
+        attempt: impl Future<Output = Result<T, E>>,
+        refusal: &E,
+    ) -> Result<Result<T, E>, Duration> {
+        let key = self.history.key_of(service, &[service.path(), &login.username, login.password.reveal()]);
+        let _alone = self.history.lock_of(key).lock_owned().await;
+        let record = self.history.record(key);
+        let now = clock::wall();
+        if let Some(wait) = login_rules::wait_for_onvif(record, now) {
+            return Err(wait);
+        }
+        let outcome = attempt.await;
+        let failures = match &outcome {
+            Ok(_) => 0,
+            Err(error) => record.failures.saturating_add((error == refusal).into()),
+        };
+        if failures != record.failures {
+            self.history.change(key, |record| {
+                record.failures = failures;
+                record.last_change = now;
+            });
+            self.history.save().await;
+        }
+        Ok(outcome)
+    }
+}
+
+impl PartialEq for DeviceRegistry {
+    fn eq(&self, other: &Self) -> bool {
+        self.budget == other.budget && Arc::ptr_eq(&self.history, &other.history)
+    }
+}
+
+impl std::fmt::Debug for DeviceRegistry {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("DeviceRegistry").field("budget", &self.budget).finish_non_exhaustive()
+    }
+}
+
+/// One device. Clones are equal, and share all that is known about it.
+#[derive(Clone)]
+pub struct CameraDevice(Arc<DeviceState>);
+
+/// A connection that this machine has to a device, until this is dropped.
+pub(crate) struct HeldConnection(CameraDevice, ConnectionUse);
+
+impl CameraDevice {
+    /// Says that the device turns a recording away. This machine then closes its own connections to it for `lease`, which the
+    /// caller renews while that goes on. If closing them doesn't help, it is done more and more rarely.
+    pub fn ask_for_room(&self, asker: RoomFor, lease: Duration) {
+        self.0.room.send_if_modified(|room| room.ask(clock::now(), asker, lease));
+    }
+
+    /// Keeps this machine's probe away from the device for so long.
+    pub fn suspend_probe(&self, length: Duration) {
+        self.0.room.send_modify(|room| room.suspend_probe(clock::now() + length));
+    }
+
+    pub(crate) fn hold(&self, purpose: ConnectionUse) -> HeldConnection {
+        self.change_room_quietly(|room| room.open(purpose));
+        HeldConnection(self.clone(), purpose)
+    }
+
+    /// Whether this machine has such a connection to the device.
+    pub(crate) fn has(&self, purpose: ConnectionUse) -> bool {
+        self.0.room.borrow().has(purpose)
+    }
+
+    /// Waits until such connections have to be closed.
+    pub(crate) async fn until_wanted_by_others(&self, purpose: ConnectionUse) {
+        let mut room = self.0.room.subscribe();
+        // It never fails: the sender exists.
+        let _ = room.wait_for(|room| room.left_until(purpose, clock::now()).is_some()).await;
+    }
+
+    /// Waits until such connections may be opened.
+    pub(crate) async fn until_free(&self, purpose: ConnectionUse) {
+        loop {
+            let Some(until) = self.0.room.borrow().left_until(purpose, clock::now()) else { return };
+            tokio::time::sleep_until(until.into()).await;
+        }
+    }
+
+    pub(crate) fn note_frame(&self) {
+        self.0.frames.notify_waiters();
+    }
+
+    /// Waits until any session of this machine receives a frame from the device.
+    pub(crate) async fn next_frame(&self) {
+        self.0.frames.notified().await;
+    }
+
+    /// Waits until no other trial of this machine uses the device.
+    pub(crate) async fn turn_for_trial(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.0.trial.lock().await
+    }
+
+    /// How long to wait for each step until a stream plays.
+    pub(crate) fn timeout(&self, stream: &Stream) -> Duration {
+        self.0.pace.lock().timeout(&stream.id, stream.known_timeout())
+    }
+
+    /// A step of this stream has succeeded after so long.
+    pub(crate) fn note_answer(&self, stream: &Stream, took: Duration) {
+        let needed = self.0.pace.lock().note_answer(took);
+        if let Some(memory) = stream.memory().filter(|_| needed > stream.connect_timeout) {
+            memory.note_timeout(&stream.id, &stream.url, needed);
+        }
+    }
+
+    /// The device was connected to, but hasn't finished a step of this stream in time.
+    pub(crate) fn note_timeout(&self, stream: &Stream) {
+        self.0.pace.lock().note_timeout(&stream.id);
+    }
+
+    /// All steps of this stream have succeeded.
+    pub(crate) fn note_success(&self, stream: &Stream) {
+        self.0.pace.lock().note_success(&stream.id);
+    }
+
+    fn password(&self, key: LoginKey) -> Arc<PasswordState> {
+        let mut passwords = self.0.passwords.lock();
+        if passwords.len() >= PASSWORDS_MAX {
+            passwords.retain(|_, password| Arc::strong_count(password) > 1);
+        }
+        passwords.entry(key).or_default().clone()
+    }
+
+    fn change_room_quietly(&self, change: impl FnOnce(&mut Room)) {
+        self.0.room.send_if_modified(|room| {
+            change(room);
+            false
+        });
+    }
+}
+
+impl Drop for HeldConnection {
+    fn drop(&mut self) {
+        self.0.change_room_quietly(|room| room.close(self.1, clock::now()));
+    }
+}
+
+impl PartialEq for CameraDevice {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for CameraDevice {}
+
+impl std::fmt::Debug for CameraDevice {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("CameraDevice")
+    }
+}
