@@ -1,5 +1,7 @@
 //! The site's disk runs full, is filled by others, and is emptied.
 
+mod pools;
+
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
