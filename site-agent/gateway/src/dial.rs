@@ -6,15 +6,18 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
+use futures::FutureExt;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use quinn::{Connection, ConnectionError};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
+use service::workers::Worker;
 use tokio::runtime::Handle;
 use tokio::task::{JoinHandle, JoinSet};
 use wire::clock;
@@ -52,9 +55,11 @@ impl Resolver {
         for address in addresses {
             let book = Arc::new(AddressBook::default());
             books.push(book.clone());
-            let discovery = Discovery::new(address, DnsConfig::System, clock::seed());
             let proxy = proxy.cloned();
-            tasks.spawn(async move { book.resolve_on_request(discovery, proxy).await });
+            tasks.spawn(async move {
+                let discovery = || Discovery::new(address.clone(), DnsConfig::System, clock::seed());
+                Worker::default().retry_panics(|| book.resolve_on_request(discovery(), proxy.clone())).await
+            });
         }
         Self { books, _tasks: tasks }
     }
@@ -91,7 +96,7 @@ impl Dialer {
     pub(crate) async fn run(self: &Arc<Self>) -> Infallible {
         let proxy = self.gateway.config.proxy.as_ref();
         for address in &self.gateway.config.hub {
-            tokio::spawn(self.clone().stay_connected(Resolver::new([address.clone()], proxy), None));
+            self.start_dialling(Resolver::new([address.clone()], proxy), None);
         }
         let mut tasks = BTreeMap::<HubNode, JoinHandle<()>>::new();
         loop {
@@ -99,13 +104,19 @@ impl Dialer {
             let nodes = self.gateway.state.borrow().nodes.to_dial();
             for node in nodes {
                 tasks.entry(node).or_insert_with_key(|node| {
-                    tokio::spawn(
-                        self.clone().stay_connected(Resolver::for_node(node, proxy), Some(node.clone())),
-                    )
+                    self.start_dialling(Resolver::for_node(node, proxy), Some(node.clone()))
                 });
             }
             tokio::time::sleep(NEW_NODES_INTERVAL).await;
         }
+    }
+
+    /// Starts the task for one address or node. After a panic it dials again, and the connections to other nodes go on.
+    fn start_dialling(self: &Arc<Self>, resolver: Resolver, named: Option<HubNode>) -> JoinHandle<()> {
+        let dialer = self.clone();
+        tokio::spawn(async move {
+            Worker::default().retry_panics(|| dialer.stay_connected(&resolver, named.as_ref())).await
+        })
     }
 
     /// Of all known nodes.
@@ -150,8 +161,8 @@ impl Dialer {
     }
 
     /// Ends when no node names `named` any more, but not during a session.
-    async fn stay_connected(self: Arc<Self>, resolver: Resolver, named: Option<HubNode>) {
-        let name = named.as_ref().map(|node| node.name.as_str());
+    async fn stay_connected(&self, resolver: &Resolver, named: Option<&HubNode>) {
+        let name = named.map(|node| node.name.as_str());
         let mut last_node = name.unwrap_or_default().to_owned();
         let mut backoff = ReconnectBackoff::new(clock::now());
         let mut log = FailureLog::default();
@@ -159,13 +170,12 @@ impl Dialer {
             let dial = async {
                 self.until_connected_is(false, &last_node).await;
                 tokio::select! {
-                    dialled = self.dial(&resolver, name, &mut backoff, &mut log) => Some(dialled),
+                    dialled = self.dial(resolver, name, &mut backoff, &mut log) => Some(dialled),
                     () = self.until_connected_is(true, &last_node) => None,
                 }
             };
-            let unnamed = self
-                .gateway
-                .until(|state| named.as_ref().is_some_and(|node| !state.nodes.to_dial().contains(node)));
+            let unnamed =
+                self.gateway.until(|state| named.is_some_and(|node| !state.nodes.to_dial().contains(node)));
             let dialled = tokio::select! {
                 dialled = dial => dialled,
                 () = unnamed => return,
@@ -255,7 +265,10 @@ impl Dialer {
             })
         };
         set_certificates(chain);
-        let Err(error) = session::run(&link).await;
+        // Even after a panic the node has to be forgotten, or it would never be dialled again.
+        let ended = AssertUnwindSafe(session::run(&link)).catch_unwind().await;
+        let Err(error) =
+            ended.unwrap_or_else(|_| Err(anyhow!("the gateway has met a bug; see the panic in its log")));
         set_certificates(None);
         gateway.connected_nodes.send_if_modified(|nodes| nodes.remove(node).is_some());
         match connection.close_reason() {
