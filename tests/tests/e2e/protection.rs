@@ -90,6 +90,7 @@ fn a_camera_is_protected_only_if_its_standby_can_record_it() {
 }
 
 #[test]
+#[ignore = "long: a camera is silent for 20 s; ops/test.sh --long"]
 fn a_camera_that_the_hub_no_longer_reaches_is_a_problem_while_its_site_records_it() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         scene.start()?;
