@@ -1,5 +1,7 @@
 //! What only a site knows to be wrong is a problem at every node of its hub, with the right cause.
 
+mod system_updates;
+
 use std::collections::BTreeSet;
 
 use anyhow::{Context, ensure};

@@ -305,7 +305,8 @@ fn credentials(
 
 fn read_password(file: &Path, key: &str, check: &mut Validator) -> Option<Secret> {
     let read = secret::read_password(file);
-    let password = read.map_err(|error| check.problem(key, format!("{} {error}", file.display()))).ok()?;
+    let password =
+        read.map_err(|error| check.unusable_file(key, format!("{} {error}", file.display()))).ok()?;
     for doubt in secret::doubts(&password) {
         check.warn(key, format!("{}: {doubt}", file.display()));
     }
