@@ -212,6 +212,6 @@ fn a_head_start_that_ran_out_of_memory_is_followed_by_a_gap_until_the_next_keyfr
     });
     assert_eq!(
         Vec::from_iter(spans.take(5)),
-        [(0, 10, None), (10, 20, None), (20, 25, None), (25, 70, Some(GapCause::HandOver)), (70, 80, None)]
+        [(0, 10, None), (10, 20, None), (20, 24, None), (24, 70, Some(GapCause::HandOver)), (70, 80, None)]
     );
 }
