@@ -248,6 +248,11 @@ impl FailureDetector {
         self.pending = None;
     }
 
+    /// So much of the silence before `now` doesn't count: this voter may not have been listening for that long.
+    pub fn deduct_from_silence(&mut self, now: BootInstant, length: Duration) {
+        self.ignore_past_silence(now.min(self.silent_since() + length));
+    }
+
     /// For how long this voter has heard nothing.
     pub fn silent_for(&self, now: BootInstant) -> Duration {
         now.since(self.silent_since())

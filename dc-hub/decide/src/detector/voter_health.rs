@@ -29,6 +29,8 @@ pub enum AbstainReason {
 pub struct VoterHealthLimits {
     /// A longer delay of the event loop counts as a hang.
     pub loop_lag_max: Duration,
+    /// A longer hang may have ended connections, so all silence before it is forgotten.
+    pub short_hang_max: Duration,
     /// A synced write that takes longer means that the disk is failing or overloaded.
     pub sync_time_max: Duration,
     /// Time without further problems until the voter counts as healthy again.
@@ -41,6 +43,7 @@ impl Default for VoterHealthLimits {
     fn default() -> Self {
         Self {
             loop_lag_max: Duration::from_millis(500),
+            short_hang_max: Duration::from_secs(2),
             sync_time_max: Duration::from_secs(2),
             recovery_time: Duration::from_secs(2),
             drain_time: Duration::from_millis(500),

@@ -339,7 +339,7 @@ impl QuorumNode {
     fn notice_lateness(&mut self, now: BootInstant) {
         let lag = now.since(self.agenda.next());
         if lag > Duration::ZERO && self.watch.fitness.handle_loop_lag(now, lag) {
-            self.watch.ignore_past_silence(now);
+            self.watch.handle_hang(now, lag);
             self.recording.ignore_past_silence(now);
             self.agenda.look_at_all(now);
         }

@@ -308,13 +308,20 @@ impl Observations {
         }
     }
 
-    /// Silence before `now` doesn't count: this node itself had a problem.
-    pub(super) fn ignore_past_silence(&mut self, now: BootInstant) {
+    /// This node's event loop was `lag` late, so it has missed what recorders sent. A short hang costs their silences only its own
+    /// length. Otherwise a node that hangs every few seconds would never vote.
+    pub(super) fn handle_hang(&mut self, now: BootInstant, lag: Duration) {
         self.reports.values_mut().chain(self.connected.values_mut()).for_each(|at| *at = now);
+        let limits = &self.settings.fitness;
+        // The hang may have begun before the loop was due, and what is read right after it is stale.
+        let missed = match lag <= limits.short_hang_max {
+            true => self.settings.check_interval + lag + limits.drain_time,
+            false => Duration::MAX,
+        };
         for watch in self.sites.values_mut() {
-            watch.home.ignore_past_silence(now);
+            watch.home.deduct_from_silence(now, missed);
             if let Some((_, away)) = &mut watch.standby {
-                away.ignore_past_silence(now);
+                away.deduct_from_silence(now, missed);
             }
         }
     }
@@ -323,7 +330,7 @@ impl Observations {
     pub(super) fn handle_node_health(&mut self, now: BootInstant, vitals: NodeHealth) -> bool {
         let hung = self.fitness.handle(now, vitals);
         if hung {
-            self.ignore_past_silence(now);
+            self.handle_hang(now, vitals.loop_lag);
         }
         hung
     }

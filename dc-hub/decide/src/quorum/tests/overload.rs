@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::authority::AuthorityStage::Recording;
+use crate::detector::NodeHealth;
 use crate::fixtures::{beat, ms, secs, site};
 use crate::ids::NodeId;
 use crate::recording::{OutageCause, RecordedBy};
@@ -96,6 +97,23 @@ fn nodes_that_stay_late_still_take_over_for_a_dead_recorder() {
             set_line(&mut world, 1, true, false);
         }
         world.until(secs(within), |world| world.stage(1) == Recording);
+    }
+}
+
+#[test]
+fn late_nodes_that_hang_briefly_again_and_again_still_take_over_for_a_dead_recorder() {
+    for (hang, is_taken_over) in [(ms(700), true), (secs(3), false)] {
+        let mut world = World::new(2, 1);
+        world.are_late = true;
+        world.places.get_mut(&1).unwrap().alive = false;
+        for _ in 0..5 {
+            world.advance(secs(8));
+            for member in world.members.values_mut() {
+                member.node.handle_health(world.now, NodeHealth { loop_lag: hang, sync_time: ms(1) });
+            }
+        }
+        assert_eq!(world.stage(1) == Recording, is_taken_over, "hangs of {hang:?}");
+        assert!(world.authority_changes(2).is_empty());
     }
 }
 
