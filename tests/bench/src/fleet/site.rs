@@ -27,6 +27,8 @@ const CONNECT_MAX: Duration = Duration::from_secs(20);
 const OVER_TLS: Duration = Duration::from_secs(4);
 /// The interval at which a camera's fragments become durable.
 const FRAGMENT: Duration = Duration::from_secs(1);
+/// As an agent's, so that heartbeats overtake the session's footage.
+const HEARTBEAT_PRIORITY: i32 = 30;
 const STREAM: &str = "main";
 
 /// The hub that sites connect to.
@@ -173,6 +175,7 @@ impl Site {
         sealing_key: &Bytes,
     ) -> anyhow::Result<()> {
         let (send, receive) = connection.open_bi().await.context("open stream for beats")?;
+        send.set_priority(HEARTBEAT_PRIORITY).context("set priority")?;
         self.configure_and_beat(
             hub,
             (send, frame::Reader::new(receive, frame::CONTROL_BYTES_MAX)),

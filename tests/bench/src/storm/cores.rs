@@ -19,9 +19,9 @@ pub(super) fn give_way(node: u32) -> anyhow::Result<()> {
     }
 }
 
-/// Threads that it starts later stay there too.
-pub(super) fn pin_to_first(process: u32) -> anyhow::Result<()> {
-    run(Command::new("taskset").args(["--all-tasks", "--pid", "1", &process.to_string()]))
+/// Confines a process to `cores`, such as `0` or `0-1`. Threads that it starts later stay there too.
+pub(super) fn pin(process: u32, cores: &str) -> anyhow::Result<()> {
+    run(Command::new("taskset").args(["--all-tasks", "--cpu-list", "--pid", cores, &process.to_string()]))
 }
 
 fn run(command: &mut Command) -> anyhow::Result<()> {

@@ -1,6 +1,7 @@
 //! Three real nodes with light sites, and what can happen to them.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,6 +38,10 @@ const FIRST_ANSWERS: Duration = Duration::from_secs(6);
 pub(super) struct Fleet<'a> {
     pub(super) installation: &'a Installation,
     sites: Vec<(Arc<LightSite>, JoinHandle<()>)>,
+    hubs: Arc<[Hub]>,
+    camera_server: SocketAddr,
+    cameras_each: usize,
+    kbit: u32,
     /// The sites before this one are dead.
     living_from: usize,
     /// One thread for all sites.
@@ -51,6 +56,15 @@ pub(super) struct Takeover {
     pub(super) gap_s: f64,
     /// From its death until the standby had authority.
     pub(super) decided_s: f64,
+}
+
+/// How recorders die.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Deaths {
+    /// Their processes end, which closes their connections.
+    Killed,
+    /// Every second one only falls silent, as when it hangs or loses its power.
+    HalfSilent,
 }
 
 /// In seconds after the lines were back, for each site.
@@ -69,52 +83,82 @@ pub(super) struct Said {
 }
 
 impl<'a> Fleet<'a> {
-    /// Starts the nodes, with shared room for `at_once` failures, and lets all sites join.
+    /// Starts the nodes, with shared room for `at_once` failures. No site has joined yet.
     pub(super) fn start(
         installation: &'a Installation,
         at_once: usize,
         cameras_each: usize,
+        kbit: u32,
     ) -> anyhow::Result<Self> {
         // One site may take half of a node's streams.
         let streams = at_once.max(2) * cameras_each;
         let room = [("SITES_AT_ONCE", at_once), ("STREAMS_MAX", streams), ("RATE_MBIT_MAX", streams)]
             .map(|(key, value)| format!("HOLDFAST__STANDBY__{key}={value}"));
         installation.start_nodes(&room)?;
-        if let Err(error) =
-            installation.nodes().try_for_each(|node| super::cores::give_way(node.process_id()?))
-        {
-            eprintln!("the simulated sites have no priority over the nodes: {error:#}");
-        }
         let (runtime, camera_runtime) = (preferred_thread()?, preferred_thread()?);
         let clip = cameras::encode_clip()?;
-        let cameras = camera_runtime.block_on(async { cameras::start(clip) })?;
+        let camera_server = camera_runtime.block_on(async { cameras::start(clip) })?;
         let node = |address| Hub {
             address,
             quic: runtime.handle().clone().into(),
             counts: Arc::default(),
             bare: false,
         };
-        let nodes: Arc<[Hub]> = installation.addresses().map(node).collect();
-        let (began, mut sites) = (now(), Vec::new());
-        for (number, installed) in (0..).zip(&installation.sites) {
+        let hubs = installation.addresses().map(node).collect();
+        Ok(Self {
+            installation,
+            sites: Vec::new(),
+            hubs,
+            camera_server,
+            cameras_each,
+            kbit,
+            living_from: 0,
+            runtime,
+            camera_runtime,
+        })
+    }
+
+    /// Lets further sites join, until there are `count`.
+    pub(super) fn join_until(&mut self, count: usize) -> anyhow::Result<()> {
+        eprintln!("{count} sites join");
+        let all = &self.installation.sites;
+        let joining =
+            all.get(self.sites.len()..count).with_context(|| format!("--sites must be at least {count}"))?;
+        let began = now();
+        for (turn, installed) in (0..).zip(joining) {
             // The odd millisecond spreads their fragments and heartbeats.
             std::thread::sleep(
-                (began + Duration::from_millis(1007) * number / JOINS_PER_S).saturating_duration_since(now()),
+                (began + Duration::from_millis(1007) * turn / JOINS_PER_S).saturating_duration_since(now()),
             );
+            let site = Site::new(installed.id.clone(), &installed.folder, self.cameras_each, BEAT)?
+                .with_standby(self.camera_server);
             let site =
-                Site::new(installed.id.clone(), &installed.folder, cameras_each, BEAT)?.with_standby(cameras);
-            let site = Arc::new(LightSite::new(site, number, nodes.len())?);
-            sites.push((site.clone(), runtime.spawn(site.run(nodes.clone()))));
+                Arc::new(LightSite::new(site, u32::try_from(self.sites.len())?, self.hubs.len(), self.kbit)?);
+            self.sites.push((site.clone(), self.runtime.spawn(site.run(self.hubs.clone()))));
         }
-        Ok(Self { installation, sites, living_from: 0, runtime, camera_runtime })
+        Ok(())
+    }
+
+    /// Those of the dead sites too, in the order in which they have joined.
+    pub(super) fn site_names(&self) -> impl Iterator<Item = &str> {
+        self.sites.iter().map(|(site, _)| site.site.id.as_str())
+    }
+
+    /// What the living sites record.
+    pub(super) fn bytes_per_s(&self) -> f64 {
+        self.living().flat_map(|site| &site.recordings).map(|one| one.lock().bytes_per_s()).sum()
     }
 
     fn living(&self) -> impl Iterator<Item = &LightSite> {
         self.sites[self.living_from..].iter().map(|(site, _)| &**site)
     }
 
-    fn nodes(&self) -> impl Iterator<Item = &Daemon> {
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &Daemon> {
         self.installation.nodes().filter(|node| node.is_running())
+    }
+
+    pub(super) fn pin_nodes(&self, cores: &str) -> anyhow::Result<()> {
+        self.nodes().try_for_each(|node| super::cores::pin(node.process_id()?, cores))
     }
 
     fn node(&self) -> anyhow::Result<&Daemon> {
@@ -141,7 +185,17 @@ impl<'a> Fleet<'a> {
         Ok(began.elapsed())
     }
 
-    /// The same, once no site counts on a node that is dead any more.
+    /// Waits until a standby watches each camera, whether or not it has tried the camera's stream yet.
+    pub(super) fn await_standbys(&self) -> anyhow::Result<Duration> {
+        wait_until("every site has a standby", PATIENCE, || {
+            std::thread::sleep(STATUS_PAUSE);
+            let watched =
+                self.node()?.get("/status")?["standby_cameras"].as_object().map_or(0, |all| all.len());
+            Ok(watched == self.sites.len() * self.cameras_each)
+        })
+    }
+
+    /// The same as [`Self::await_protection`], once no site counts on a node that is dead any more.
     pub(super) fn await_standbys_elsewhere(&self) -> anyhow::Result<Duration> {
         let began = now();
         wait_until("no standby is on the dead node", PATIENCE, || {
@@ -194,25 +248,41 @@ impl<'a> Fleet<'a> {
 
     /// Kills the recorders of the next `count` sites within a second.
     pub(super) fn kill(&mut self, count: usize) -> anyhow::Result<Vec<Takeover>> {
+        self.end_recorders(count, Deaths::Killed, TAKEOVER_PATIENCE)
+    }
+
+    /// Ends the recorders of the next `count` sites within a second, and waits for each site's standby to record.
+    pub(super) fn end_recorders(
+        &mut self,
+        count: usize,
+        deaths: Deaths,
+        patience: Duration,
+    ) -> anyhow::Result<Vec<Takeover>> {
         let doomed =
             self.sites.get(self.living_from..self.living_from + count).context("too few sites are left")?;
-        let death = |(site, task): &(Arc<LightSite>, JoinHandle<()>)| {
+        let death = |(at, (site, task)): (usize, &(Arc<LightSite>, JoinHandle<()>))| {
+            let is_silent = deaths == Deaths::HalfSilent && at % 2 == 1;
             let (site, task) = (site.clone(), task.abort_handle());
             self.runtime.spawn(async move {
                 let since = wall().since(site.first().durable_until(now()));
                 let second = Duration::from_secs(u64::from(since > DEATH_AFTER_FRAGMENT));
                 tokio::time::sleep((DEATH_AFTER_FRAGMENT + second).saturating_sub(since)).await;
-                task.abort();
+                if is_silent {
+                    site.freeze();
+                } else {
+                    task.abort();
+                }
                 (site.first().durable_until(now()), wall())
             })
         };
-        let deaths = self.runtime.block_on(futures::future::try_join_all(doomed.iter().map(death)))?;
+        let times =
+            self.runtime.block_on(futures::future::try_join_all(doomed.iter().enumerate().map(death)))?;
         std::thread::sleep(UNDISTURBED);
         let takeover = |((site, _), (durable, died)): (&(Arc<LightSite>, _), _)| {
             let what = format!("a standby records {}", site.site.id);
-            eventually(&what, TAKEOVER_PATIENCE, || self.takeover_of(site, durable, died))
+            eventually(&what, patience, || self.takeover_of(site, durable, died))
         };
-        let takeovers = doomed.iter().zip(deaths).map(takeover).collect();
+        let takeovers = doomed.iter().zip(times).map(takeover).collect();
         self.living_from += count;
         takeovers
     }

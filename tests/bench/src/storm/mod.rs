@@ -1,10 +1,12 @@
 //! `holdfast-bench storm`: whether takeovers work in a large hub as in a small one, also when many things fail at once.
 //!
 //! The three nodes are real, and so are their standbys' probes and RTSP sessions. The sites are light: they speak the agent's protocol,
-//! but have cameras of a few kbit/s and no disk.
+//! but have no disk, and by default cameras of a few kbit/s.
 
 mod cameras;
 mod cores;
+mod double_load;
+mod false_starts;
 mod fleet;
 mod recording;
 mod site;
@@ -35,12 +37,16 @@ const CALM_PATIENCE: Duration = Duration::from_secs(45);
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Args {
-    /// Sites of the large hub. Each takes nine file handles here
+    /// Sites of the large hub, or with --double-load the most that may join. Each takes nine file handles here
     #[arg(long, default_value_t = 600, value_parser = clap::value_parser!(u32).range(5..=5_000))]
     sites: u32,
-    /// Cameras of each site. Each takes two more file handles
+    /// Cameras of each site; 8 with --double-load. Each takes two more file handles
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=64))]
+    #[arg(default_value_if("double_load", "true", "8"))]
     cameras: u8,
+    /// Kbit/s that each camera records at its site. What a standby gets from a camera stays tiny
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(4..=16_000))]
+    kbit: u32,
     /// Only measure what a node needs while nothing happens, for so many seconds
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=600))]
     calm: Option<u64>,
@@ -48,8 +54,16 @@ pub(crate) struct Args {
     /// exactly the recorders that die
     #[arg(long, conflicts_with = "calm")]
     one_core: bool,
-    /// Recorders that die in one second; as many again die after a node has
+    /// Give the nodes one core and the sites another, and let twice as many sites join as the nodes can receive. Dead recorders
+    /// must be taken over within 90 s, no running one may be, and a site may have two false starts
+    #[arg(long, conflicts_with_all = ["calm", "one_core"])]
+    double_load: bool,
+    /// How many sites the nodes can receive, if an earlier run with --double-load has found that out
+    #[arg(long, value_name = "SITES", requires = "double_load")]
+    capacity: Option<u32>,
+    /// Recorders that die in one second; as many again die after a node has. With --double-load, 10 die once
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=2_000))]
+    #[arg(default_value_if("double_load", "true", "10"))]
     deaths: u32,
     /// For how many seconds all lines are cut; 0 leaves that out
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(0..=600))]
@@ -75,6 +89,10 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         FEW + 2 * deaths <= args.sites as usize,
         "--sites must be at least {FEW} more than twice --deaths"
     );
+    if args.double_load {
+        with_nodes(args, args.sites, FEW + 2 * deaths, |fleet| double_load::run(fleet, args, &mut found))?;
+        return Ok(found.conclude(args.json));
+    }
     if args.one_core {
         with_fleet(args, args.sites, FEW + 2 * deaths, |fleet| overload(fleet, args, &mut found))?;
         return Ok(found.conclude(args.json));
@@ -94,15 +112,30 @@ fn with_fleet<T>(
     at_once: usize,
     work: impl FnOnce(&mut Fleet<'_>) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
-    eprintln!("{sites} sites join");
+    with_nodes(args, sites, at_once, |fleet| {
+        if let Err(error) = fleet.nodes().try_for_each(|node| cores::give_way(node.process_id()?)) {
+            eprintln!("the simulated sites have no priority over the nodes: {error:#}");
+        }
+        fleet.join_until(sites as usize)?;
+        work(fleet)
+    })
+}
+
+/// The `sites` have their certificates, but haven't joined yet.
+fn with_nodes<T>(
+    args: &Args,
+    sites: u32,
+    at_once: usize,
+    work: impl FnOnce(&mut Fleet<'_>) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
     let dir = tempfile::Builder::new().prefix("holdfast-storm-").tempdir().context("make a folder")?;
     let installation = Installation::make(&LoopbackPlan {
         nodes: 3,
         has_cameras: true,
         ..LoopbackPlan::new(dir.path(), sites)
     })?;
-    let done =
-        Fleet::start(&installation, at_once, args.cameras.into()).and_then(|mut fleet| work(&mut fleet));
+    let done = Fleet::start(&installation, at_once, args.cameras.into(), args.kbit)
+        .and_then(|mut fleet| work(&mut fleet));
     done.map_err(|error| installation.with_logs(error))
 }
 
@@ -147,6 +180,7 @@ fn storm(
 
 fn judge_return(fleet: &Fleet<'_>, said: &Said, found: &mut Findings) -> anyhow::Result<()> {
     found.note("overload_named", f64::from(u8::from(said.is_overload_named)));
+    found.note("false_starts_after_the_cut", false_starts::total(fleet)? as f64);
     found.at_most("cameras_blamed", said.cameras_blamed as f64, 0.0);
     found.at_most("false_takeovers", fleet.false_takeovers()? as f64, 0.0);
     Ok(())
@@ -154,8 +188,8 @@ fn judge_return(fleet: &Fleet<'_>, said: &Said, found: &mut Findings) -> anyhow:
 
 fn overload(fleet: &mut Fleet<'_>, args: &Args, found: &mut Findings) -> anyhow::Result<()> {
     fleet.await_protection()?;
-    cores::pin_to_first(std::process::id())?;
-    fleet.installation.nodes().try_for_each(|node| cores::pin_to_first(node.process_id()?))?;
+    cores::pin(std::process::id(), "0")?;
+    fleet.pin_nodes("0")?;
     eprintln!("all is on one core, and all lines are cut for {} s", args.cut_s);
     let (back, mut said) = (fleet.cut_lines(Duration::from_secs(args.cut_s))?, Said::default());
     while back.elapsed() < WATCHED {

@@ -16,7 +16,6 @@ use crate::footage::{self, FRAMES_PER_S};
 
 const FRAGMENT: Duration = Duration::from_secs(1);
 const FRAGMENTS: u32 = 10;
-const PICTURE_BYTES: usize = 20;
 
 pub(super) struct Recording {
     pub(super) ledger: LedgerId,
@@ -30,17 +29,26 @@ pub(super) struct Recording {
     pub(super) entries: Vec<(Entry, ChainHead)>,
     /// Until their segment is acknowledged.
     parts: BTreeMap<(SegmentNumber, u32), SegmentPart>,
+    /// The size of all parts so far.
+    bytes: usize,
     pub(super) acked: RangeSet,
 }
 
 impl Recording {
     /// Sites with different `numbers` end their segments at different times.
-    pub(super) fn begin(site: &SiteId, ledger: LedgerId, number: u32, ago: Duration) -> anyhow::Result<Self> {
+    pub(super) fn begin(
+        site: &SiteId,
+        ledger: LedgerId,
+        number: u32,
+        ago: Duration,
+        kbit: u32,
+    ) -> anyhow::Result<Self> {
         let first_segment = FRAGMENT * (1 + number % FRAGMENTS);
         let config = SegmenterConfig { segment: FRAGMENT * FRAGMENTS, fragment: FRAGMENT, first_segment };
         let mut segmenter = Segmenter::new(ledger.clone(), config, 0).of_site(site);
         segmenter.connected(footage::track(), None);
-        let picture = |is_key| footage::picture(is_key, PICTURE_BYTES, &mut SmallRng::seed_from_u64(1));
+        let picture_bytes = usize::try_from(u64::from(kbit) * 1000 / 8 / FRAMES_PER_S)?;
+        let picture = |is_key| footage::picture(is_key, picture_bytes, &mut SmallRng::seed_from_u64(1));
         Ok(Self {
             ledger,
             segmenter,
@@ -50,6 +58,7 @@ impl Recording {
             seconds: 0,
             entries: Vec::new(),
             parts: BTreeMap::new(),
+            bytes: 0,
             acked: RangeSet::new(),
         })
     }
@@ -91,6 +100,7 @@ impl Recording {
                 if let Some(session) = session {
                     session.part_recorded(&self.ledger, self.live(&part));
                 }
+                self.bytes += part.data.len();
                 self.parts.insert((part.segment, part.part), part);
             }
             SegmenterOutput::Closed(segment) => {
@@ -156,5 +166,9 @@ impl Recording {
     pub(super) fn acknowledge(&mut self, seqs: &RangeSet) {
         self.acked = self.acked.union(seqs);
         self.parts.retain(|(segment, _), _| !seqs.contains(segment.0));
+    }
+
+    pub(super) fn bytes_per_s(&self) -> f64 {
+        self.bytes as f64 / f64::from(self.seconds.max(1))
     }
 }

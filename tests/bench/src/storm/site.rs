@@ -2,6 +2,7 @@
 //! and connects again whenever a connection ends.
 
 use std::convert::Infallible;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -29,6 +30,7 @@ pub(super) struct LightSite {
     pub(super) catching_up: Mutex<CatchUp>,
     /// Its place among the nodes.
     keeper: watch::Sender<usize>,
+    frozen: SetOnce<()>,
 }
 
 /// How a site has caught up since this was last reset.
@@ -58,16 +60,18 @@ async fn then_pause(backoff: &mut ReconnectBackoff, connection: impl Future<Outp
 }
 
 impl LightSite {
-    pub(super) fn new(site: Site, number: u32, nodes: usize) -> anyhow::Result<Self> {
+    pub(super) fn new(site: Site, number: u32, nodes: usize, kbit: u32) -> anyhow::Result<Self> {
         let ledgers = site.ledgers()?;
         let step = Duration::from_secs(1) / u32::try_from(ledgers.len())?;
-        let begin = |(at, ledger)| Recording::begin(&site.id, ledger, number + at, step * at).map(Mutex::new);
+        let begin =
+            |(at, ledger)| Recording::begin(&site.id, ledger, number + at, step * at, kbit).map(Mutex::new);
         let recordings = (0..).zip(ledgers).map(begin).collect::<anyhow::Result<_>>()?;
         Ok(Self {
             site,
             recordings,
             catching_up: Mutex::default(),
             keeper: watch::Sender::new(number as usize % nodes),
+            frozen: SetOnce::new(),
         })
     }
 
@@ -85,8 +89,22 @@ impl LightSite {
             .unwrap_or_else(|| self.first())
     }
 
+    /// Makes it send nothing more, without closing a connection.
+    pub(super) fn freeze(&self) {
+        let _ = self.frozen.set(());
+    }
+
     /// Runs until it is dropped, which closes its connections as the death of a process does.
     pub(super) async fn run(self: Arc<Self>, nodes: Arc<[Hub]>) {
+        let mut connections = pin!(self.keep_connected(&nodes));
+        tokio::select! {
+            biased;
+            _ = self.frozen.wait() => std::future::pending().await,
+            () = &mut connections => {}
+        }
+    }
+
+    async fn keep_connected(&self, nodes: &[Hub]) {
         let over_tls = nodes.iter().map(async |node| {
             let mut backoff = ReconnectBackoff::new(wire::clock::now());
             loop {
