@@ -59,6 +59,9 @@ struct Limit {
     parts_per_s: f64,
     /// When the node was last late, or a part had to wait.
     needed_at: BootInstant,
+    late_at: BootInstant,
+    /// The delay at which the rate stays as it is. It is above [`LAG_AIM`] if other work alone causes more than that.
+    lag_aim: Duration,
 }
 
 impl FootagePace {
@@ -71,7 +74,8 @@ impl FootagePace {
 
         let is_late = sample.lag >= LATE_AFTER;
         if is_late && self.limit.is_none() {
-            self.limit = Some(Limit { parts_per_s: self.taken_per_s, needed_at: now });
+            self.limit =
+                Some(Limit { parts_per_s: self.taken_per_s, needed_at: now, late_at: now, lag_aim: LAG_AIM });
         }
         let limit = self.limit.as_mut()?;
         if is_late || sample.waiting > 0 {
@@ -81,7 +85,14 @@ impl FootagePace {
             self.limit = None;
             return None;
         }
-        let factor = (1.0 + GROWTH * (1.0 - sample.lag.div_duration_f64(LAG_AIM))).max(SHRINK_MAX);
+        if is_late {
+            limit.late_at = now;
+            limit.lag_aim = LAG_AIM;
+        } else if limit.parts_per_s <= RATE_MIN && now.since(limit.late_at) >= LIMIT_LASTS {
+            // Footage isn't the cause of this delay, and must not starve for it while the node is on time.
+            limit.lag_aim = (sample.lag + LAG_AIM / 2).clamp(limit.lag_aim, LATE_AFTER);
+        }
+        let factor = (1.0 + GROWTH * (1.0 - sample.lag.div_duration_f64(limit.lag_aim))).max(SHRINK_MAX);
         let rate = (limit.parts_per_s * factor).min(self.taken_per_s * UNUSED_FACTOR_MAX).max(RATE_MIN);
         limit.parts_per_s = rate;
         Some(FootageAllowance {
@@ -113,6 +124,8 @@ mod tests {
         queue_s: f64,
         /// The parts that the sites have yet to deliver.
         owed: u32,
+        /// The delay that other programs add.
+        lag_min: Duration,
     }
 
     #[derive(Debug, Default)]
@@ -133,7 +146,7 @@ mod tests {
                 let work_s = other_work * TICK_S + f64::from(taken) / CAPACITY;
                 self.queue_s = (self.queue_s + work_s - TICK_S).max(0.0);
                 self.now = self.now + ms(100);
-                let lag = Duration::from_secs_f64(self.queue_s);
+                let lag = Duration::from_secs_f64(self.queue_s) + self.lag_min;
                 self.allowance =
                     self.pace.handle_sample(self.now, PaceSample { lag, taken, waiting: self.owed });
                 outcome.lag_max = outcome.lag_max.max(lag);
@@ -178,12 +191,23 @@ mod tests {
     }
 
     #[test]
-    fn one_short_stall_holds_no_footage_back() {
+    fn a_node_that_is_always_a_little_slow_catches_up_after_a_stall() {
+        for lag_ms in [60, 120, 180] {
+            let mut node = Node { lag_min: ms(lag_ms), ..Node::default() };
+            node.run(10, 0.2, 0.2);
+            node.queue_s = ms(300).as_secs_f64();
+            node.run(180, 0.2, 0.2);
+            assert_eq!((node.allowance, node.owed), (None, 0), "{lag_ms} ms");
+        }
+    }
+
+    #[test]
+    fn one_short_stall_holds_footage_back_too_briefly_for_an_alarm() {
         let mut node = Node::default();
         node.run(10, 0.2, 0.2);
         node.queue_s = ms(300).as_secs_f64();
-        let outcome = node.run(1, 0.2, 0.2);
-        assert!(node.pace.is_limited() && !outcome.has_held_back);
+        node.run(2, 0.2, 0.2);
+        assert!(node.pace.is_limited());
         assert!(!node.run(10, 0.2, 0.2).has_held_back);
         assert_eq!((node.allowance, node.owed), (None, 0));
     }

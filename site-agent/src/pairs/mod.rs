@@ -83,7 +83,7 @@ impl Pairs {
         if saved.hub != config.hub_address() {
             (saved.hub, saved.version) = (config.hub_address(), Default::default());
         }
-        if identity.is_none() {
+        if config.hub.is_none() {
             saved.version = Default::default();
             saved.apply(&config.site.id, &Default::default());
         }

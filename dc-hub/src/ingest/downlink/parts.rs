@@ -20,16 +20,15 @@ use wire::limits::UNFINISHED_MIB;
 use wire::{LedgerId, OriginKind, SegmentNumber, UnixMicros, frame, proto};
 
 use super::memory::Reservation;
+use super::previews;
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
-use super::{previews, turns};
+use super::turns::{self, LARGE_PART_BYTES};
 
 /// How long a part may arrive before the message that offers its ledger.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Parts of one stream that wait for the journal's sync at the same time.
 const UNSYNCED_PARTS_MAX: usize = 64;
-/// Smaller parts arrive in a few packets.
-pub(super) const LARGE_PART_BYTES: usize = 16 << 10;
 /// A stream that isn't read for this long must not use up the connection's window.
 const UNREAD_MAX: Duration = Duration::from_millis(20);
 /// How often a waiting part looks for room among the unfinished segments.

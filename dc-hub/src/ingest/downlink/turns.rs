@@ -5,8 +5,10 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use super::parts::LARGE_PART_BYTES;
 use super::site_connection::SiteConnection;
+
+/// Smaller parts arrive in a few packets.
+pub(super) const LARGE_PART_BYTES: usize = 16 << 10;
 
 /// The interval of heartbeats.
 const NUDGE_INTERVAL: Duration = Duration::from_millis(500);

@@ -21,6 +21,8 @@ use wire::{NameError, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros, pro
 
 /// The largest number of streams of a site, so that heartbeats stay small.
 const STREAMS_MAX: usize = 4096;
+/// Further streams that are turned away are ignored. Any one of a device is enough to make room there.
+const TURNED_AWAY_MAX: usize = 256;
 const PARTNER_KEY_BYTES: usize = 32;
 
 /// Why a message was rejected. It ends the connection.
@@ -153,8 +155,10 @@ impl HeartbeatDecoder {
     /// The cameras of which a device turns any stream away.
     pub fn turned_away(&self, beat: &proto::Beat) -> Vec<CameraId> {
         let refused = beat.streams.iter().enumerate().filter(|(_, stream)| stream.turned_away);
-        let camera_of = |(at, _)| Some(self.cameras.iter().rfind(|(_, main)| *main <= at)?.0.clone());
-        let mut cameras: Vec<CameraId> = refused.filter_map(camera_of).collect();
+        let camera_of =
+            |(at, _)| self.cameras[..self.cameras.partition_point(|(_, main)| *main <= at)].last();
+        let mut cameras: Vec<CameraId> =
+            refused.filter_map(camera_of).take(TURNED_AWAY_MAX).map(|(id, _)| id.clone()).collect();
         cameras.dedup();
         cameras
     }

@@ -43,7 +43,7 @@ impl FullDevices {
                 self.scarce.insert(camera.clone());
                 is_recorded.then_some(CameraProbeResult::Busy)
             }
-            (ProbeOutcome::Answered(..), Some(true)) => {
+            (ProbeOutcome::Answered(..), Some(_)) => {
                 self.scarce.remove(camera);
                 None
             }

@@ -248,11 +248,11 @@ impl SiteRoutes {
         Some(best)
     }
 
-    /// Starts trial connections that are due, to the streams that would be recorded now. The `stalled` cameras come last: a channel
+    /// Starts trial connections that are due, to the streams that would be recorded now. Those `refused` at the site come last: a channel
     /// that an NVR refuses is told from a wrong password only once the password has worked for another.
-    pub(super) fn start_trials(&mut self, site: &SiteRecord, stalled: &[CameraId]) {
+    pub(super) fn start_trials(&mut self, site: &SiteRecord, refused: &[CameraId]) {
         let mut streams = Vec::from_iter(self.selected_streams(site));
-        streams.sort_by_key(|(id, _)| stalled.contains(id));
+        streams.sort_by_key(|(id, _)| refused.contains(id));
         for (id, role) in streams {
             self.routes.values_mut().for_each(|route| route.start_trial(&id, role));
         }

@@ -92,7 +92,7 @@ impl Placement {
         let room = self.disk.disk_space();
         if room.refusals().awaits_footage() {
             let bytes = disk_calls::length(&self.target).ok().flatten().unwrap_or(0);
-            room.refusals().note_stored(bytes);
+            room.refusals().note_stored(bytes, wire::clock::now());
         }
         Ok(())
     }

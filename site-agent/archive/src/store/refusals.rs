@@ -10,8 +10,9 @@ use std::time::{Duration, Instant};
 pub(crate) const PORTIONS_MAX: u64 = 4;
 /// A portion is at most one part of so many of the footage on a disk, unless that is less than a round of segments.
 const PORTION_PART: u64 = 40;
-/// Each stored byte permits deleting this many, so that the archive can give way to other programs that fill its disk.
-const DELETED_PER_STORED: u64 = 2;
+/// Once a disk has refused nothing for this long, deleting has helped. Each stored byte then permits deleting two, so that the archive
+/// can give way to other programs. Until then it permits one, so a disk that refuses only some files loses no more than it takes.
+const HELPED_AFTER: Duration = Duration::from_secs(120);
 /// Some file systems free space only a moment after a file is deleted, so refusals count as hopeless only after this long.
 const HOPELESS_AFTER: Duration = Duration::from_secs(3);
 /// A disk for which nothing more could be deleted gets no new files for this long, unless no other has room.
@@ -61,8 +62,9 @@ impl Refusals {
         self.latest = Some(now);
     }
 
-    pub(crate) fn note_stored(&mut self, bytes: u64) {
-        self.debt = self.debt.saturating_sub(bytes.saturating_mul(DELETED_PER_STORED));
+    pub(crate) fn note_stored(&mut self, bytes: u64, now: Instant) {
+        let repaid = if self.is_within(HELPED_AFTER, now) { bytes } else { bytes.saturating_mul(2) };
+        self.debt = self.debt.saturating_sub(repaid);
         self.unanswered = None;
     }
 
@@ -149,9 +151,22 @@ mod tests {
         assert!(!refusals.is_refusing(after(70)) && refusals.is_hopeless(after(70)), "it is tried again");
         assert_eq!(refuse(&mut refusals, after(86_400), SHOP), 0, "time alone permits nothing");
 
-        refusals.note_stored(GB / 4);
-        assert!(!refusals.is_hopeless(after(86_400)));
-        assert_eq!(refuse(&mut refusals, after(86_401), SHOP), GB / 2);
+        refusals.note_stored(GB / 4, after(87_000));
+        assert!(!refusals.is_hopeless(after(87_000)));
+        assert_eq!(refuse(&mut refusals, after(87_001), SHOP), GB / 2);
+    }
+
+    #[test]
+    fn a_disk_that_keeps_refusing_one_camera_loses_only_four_portions_more_than_it_takes() {
+        let start = wire::clock::now();
+        let mut refusals = Refusals::default();
+        let round = |number: u64| {
+            let now = start + Duration::from_secs(10 * number);
+            let deleted = refuse(&mut refusals, now, SHOP);
+            refusals.note_stored(SHOP.round, now);
+            deleted
+        };
+        assert!((0..1000).map(round).sum::<u64>() <= 1000 * SHOP.round + 8 * GB);
     }
 
     #[test]

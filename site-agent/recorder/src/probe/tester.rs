@@ -33,9 +33,10 @@ impl CameraTester {
             return;
         }
         let (task, stream) = (CameraSessionOptions::of(camera, stream), stream.clone());
+        let device = task.device();
+        let turn = device.turn_for_trial();
         self.running.spawn(async move {
-            let device = task.device();
-            let _alone = device.turn_for_trial().await;
+            let _alone = turn.await;
             device.until_free(ConnectionUse::Session).await;
             let _turn = PERMITS.acquire().await; // the semaphore is never closed
             (stream, test_stream(task).await)

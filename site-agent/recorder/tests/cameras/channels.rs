@@ -106,8 +106,11 @@ async fn a_password_that_changes_under_eight_sessions_fails_at_most_three_times(
 #[tokio::test]
 async fn a_full_device_is_recorded_soon_after_it_has_room() {
     let ways = [453, 503, 500, 403, 0].map(async |status| {
-        let (device, channels) = nvr(1, &json!({ "sessions": 0, "full_status": status }));
-        let _watch = record(&channels);
+        let (device, channels) = nvr(1, &json!({ "full_status": status }));
+        let mut watches = record(&channels);
+        first_frame(&mut watches[0]).await;
+        device.set(&json!({ "sessions": 0 }));
+        restart(&device);
         // With the delays after a refused password, that would take minutes.
         until("it is asked again and again", &device, |seen| seen["refused_sessions"].as_u64() >= Some(9))
             .await;

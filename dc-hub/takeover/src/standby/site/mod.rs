@@ -414,7 +414,7 @@ impl Task {
             && site.placement.as_ref() == Some(&self.shared.options.host)
             && !self.shared.options.load.is_late()
         {
-            self.routes.start_trials(site, &self.stalled);
+            self.routes.start_trials(site, &self.recorders.refused_at_site);
         }
         // Only a hot standby records beside a recorder that works.
         let is_hot = self.accepted.as_ref().is_some_and(|accepted| accepted.tier == Tier::Hot);

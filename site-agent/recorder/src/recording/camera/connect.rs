@@ -160,6 +160,7 @@ impl StepInProgress<'_> {
         }
         // A device that is full may leave further connections waiting.
         let is_turned_away = is_slow || device.has(ConnectionUse::Session);
-        Err(Failure { is_slow, is_turned_away, ..context.timed_out(self.step, limit) })
+        let lacks_connection = is_turned_away && self.step == Step::Describe;
+        Err(Failure { is_slow, is_turned_away, lacks_connection, ..context.timed_out(self.step, limit) })
     }
 }

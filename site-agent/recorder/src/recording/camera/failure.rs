@@ -44,6 +44,8 @@ pub(super) struct Failure {
     pub(super) of_multicast: Option<String>,
     /// The device can be reached, but doesn't serve the stream. So it would behave if all its connections were in use.
     pub(super) is_turned_away: bool,
+    /// It was turned away before the stream was described, so a probe may have its place. A probe takes no session.
+    pub(super) lacks_connection: bool,
     /// The device was connected to, but didn't finish a step in time. A longer wait may succeed.
     pub(super) is_slow: bool,
 }
@@ -52,6 +54,14 @@ impl Failure {
     /// Marks it as one that another client of the device may have caused, and may end at any moment.
     fn turned_away(self) -> Self {
         Self { is_turned_away: true, retry: RetryDelay::NoSession, ..self }
+    }
+
+    /// A 403 at SETUP or PLAY may mean a full device or a lacking right. It counts as the latter for a stream that isn't known to work.
+    pub(super) fn of_unproven_stream(self) -> Self {
+        match self.problem == CameraFailureKind::LogInRefused && self.is_turned_away {
+            true => Self { is_turned_away: false, retry: RetryDelay::AfterRefusal, ..self },
+            false => self,
+        }
     }
 }
 
@@ -82,7 +92,8 @@ impl FailureContext {
             RtspError::Unreachable(why) => {
                 let failure =
                     self.down(&format!("is unreachable ({why}): check its power, cable and address"));
-                Failure { is_turned_away: why.kind() == ErrorKind::ConnectionRefused, ..failure }
+                let is_refused = why.kind() == ErrorKind::ConnectionRefused;
+                Failure { is_turned_away: is_refused, lacks_connection: is_refused, ..failure }
             }
             RtspError::Tls(why @ HandshakeError::Broken) => self.hung_up(step, &why.to_string()),
             RtspError::Tls(why) => self.unsupported(&why.to_string()),
@@ -108,7 +119,11 @@ impl FailureContext {
     }
 
     fn hung_up(&self, step: Step, what: &str) -> Failure {
-        if step == Step::Receive { self.down(what) } else { self.down(what).turned_away() }
+        match step {
+            Step::Describe => Failure { lacks_connection: true, ..self.down(what).turned_away() },
+            Step::Setup | Step::Play => self.down(what).turned_away(),
+            Step::Receive => self.down(what),
+        }
     }
 
     /// This machine has closed the session, so that the device has room for the site's own recorder.
@@ -191,6 +206,7 @@ impl FailureContext {
             unconfirmed_certificate: None,
             of_multicast: None,
             is_turned_away: false,
+            lacks_connection: false,
             is_slow: false,
         }
     }

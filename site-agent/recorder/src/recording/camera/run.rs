@@ -23,7 +23,7 @@ use super::{CameraEvent, CameraFailureKind, CameraSessionOptions, DescribedSessi
 use crate::onvif::KeyframeRequester;
 use crate::settings::Schedule;
 use crate::settings::defaults::CONNECT_TIMEOUT;
-use crate::source::device::{ConnectionUse, RoomFor};
+use crate::source::device::{ConnectionUse, FailedLoginLimit, RoomFor};
 use crate::source::rtsp::Teardowns;
 
 /// How long to wait for TEARDOWN before a stop or a new attempt. It goes on in the background.
@@ -125,6 +125,7 @@ async fn keep_connected(
     let mut transports = TransportChoice::default();
     let mut comeback = Comeback::default();
     let mut is_first = true;
+    let mut has_played = false;
     loop {
         let configured = tasks.borrow_and_update().clone();
         let task = transports.next_session(&configured);
@@ -163,6 +164,10 @@ async fn keep_connected(
             healthy_for: Duration::ZERO,
         });
         let is_accident = ended.failure != context.reconfigured() && ended.failure != context.gave_way();
+        has_played |= ended.connected;
+        // A standby that takes over goes by the site's experience.
+        let is_proven = has_played || task.devices.budget() == FailedLoginLimit::Takeover;
+        let failure = if is_proven { ended.failure } else { ended.failure.of_unproven_stream() };
         let Failure {
             cause,
             problem,
@@ -171,11 +176,12 @@ async fn keep_connected(
             unconfirmed_certificate,
             of_multicast,
             is_turned_away,
+            lacks_connection,
             is_slow,
-        } = blame_line(ended.failure, &task);
+        } = blame_line(failure, &task);
         task.observer.end_session(&detail, is_accident, unconfirmed_certificate);
         task.observer.set_turned_away(is_turned_away);
-        if is_turned_away {
+        if lacks_connection {
             device.ask_for_room(RoomFor::Other, ROOM_LEASE);
         }
         // A trial ends at its first failure, so a slow device gets its longer wait before that.

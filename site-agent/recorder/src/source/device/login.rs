@@ -135,7 +135,8 @@ impl LoginAttempt {
     pub(crate) async fn approve(&self, scheme: AuthScheme) -> Result<(), LoginDenied> {
         // With RTSP over HTTP, the web server may have asked already.
         *self.progress.lock() = Progress { waiting_since: Some(clock::now()), ..Progress::default() };
-        let turn = self.password.logins.take(self.began).await;
+        let pace = self.device.0.pace.lock().needed();
+        let turn = self.password.logins.take(self.began, pace).await;
         *self.progress.lock() = Progress { waited_until: Some(clock::now()), ..Progress::default() };
         self.check_budget()?;
         let has_used_digest = self.history.record(self.keys.user).used_digest;
@@ -210,7 +211,7 @@ impl LoginAttempt {
         if progress.is_refused_in_session || self.password.usage.lock().is_withheld_in_sessions {
             return SessionLogin::Withheld;
         }
-        progress.turn = self.password.requests.try_take(since).ok();
+        progress.turn = self.password.requests.try_take(since, Duration::ZERO).ok();
         if progress.turn.is_some() || clock::since(since) >= wait_max {
             return SessionLogin::Send;
         }

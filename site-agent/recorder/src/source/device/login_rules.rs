@@ -101,10 +101,12 @@ impl PasswordUse {
         let channel_wait = if may_be_fixed { RETRY_SOON_AFTER } else { long };
         let has_channel_budget = channel.failures < most || has_waited(channel, channel_wait, now);
         // The first channels may all be forbidden ones, so those that haven't been tried get a chance.
-        let has_password_budget = match self.is_only_forbidden && channel.failures == 0 {
-            true => password.failures <= most || has_waited(password, RETRY_SOON_AFTER, now),
-            false => password.failures < most || has_waited(password, long, now),
-        };
+        let is_untried = channel.failures == 0 && !password.worked;
+        let is_one_more = password.failures <= most;
+        let is_soon = has_waited(password, RETRY_SOON_AFTER, now);
+        let has_chance = if self.is_only_forbidden { is_one_more || is_soon } else { is_one_more && is_soon };
+        let has_password_budget =
+            password.failures < most || has_waited(password, long, now) || (is_untried && has_chance);
         has_channel_budget && has_password_budget
     }
 
@@ -257,6 +259,20 @@ mod tests {
             assert_eq!(site.refused, 3, "{status}");
             site.second = 1810;
             assert_eq!(site.connect(&all, |_| 200), 8, "the password was changed back");
+        }
+    }
+
+    #[test]
+    fn a_new_password_gets_one_more_chance_in_case_the_first_channels_are_refused_ones() {
+        for (first_allowed, played, refused) in [(3, 2, 4), (9, 0, 3)] {
+            let mut site = Site::new();
+            let answer = |channel| if channel >= first_allowed { 200 } else { 401 };
+            assert_eq!(site.connect(&[1, 2, 3, 4], answer), 0);
+            site.second = 130;
+            assert_eq!(site.connect(&[1, 2, 3, 4], answer), played);
+            site.second = 260;
+            site.connect(&[1, 2, 3, 4], answer);
+            assert_eq!(site.refused, refused);
         }
     }
 

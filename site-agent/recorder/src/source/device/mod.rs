@@ -28,8 +28,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, OwnedMutexGuard, watch};
 use url::Url;
 use wire::clock;
 
@@ -72,7 +73,7 @@ struct DeviceState {
     /// It wakes those who wait whenever a session receives a frame.
     frames: Notify,
     /// Held during a trial, so that trials never take more than one connection.
-    trial: tokio::sync::Mutex<()>,
+    trial: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// What this process has seen of one password at one device.
@@ -99,6 +100,10 @@ impl DeviceRegistry {
     /// Shares all that is known, but with another budget.
     pub fn with_budget(&self, budget: FailedLoginLimit) -> Self {
         Self { budget, history: self.history.clone(), devices: self.devices.clone() }
+    }
+
+    pub(crate) fn budget(&self) -> FailedLoginLimit {
+        self.budget
     }
 
     /// Returns the device that serves a stream.
@@ -216,9 +221,17 @@ impl CameraDevice {
         self.0.frames.notified().await;
     }
 
-    /// Waits until no other trial of this machine uses the device.
-    pub(crate) async fn turn_for_trial(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.0.trial.lock().await
+    /// Waits until no other trial of this machine uses the device. Trials get their turns in the order of these calls.
+    pub(crate) fn turn_for_trial(&self) -> impl Future<Output = OwnedMutexGuard<()>> + use<> {
+        let mut waiting = Box::pin(self.0.trial.clone().lock_owned());
+        // It joins the queue when it is first polled.
+        let at_once = (&mut waiting).now_or_never();
+        async move {
+            match at_once {
+                Some(turn) => turn,
+                None => waiting.await,
+            }
+        }
     }
 
     /// How long to wait for each step until a stream plays.

@@ -31,6 +31,10 @@ impl Pace {
         Backoff::new(least.max(self.needed), TIMEOUT_MAX.max(least)).after(timeouts)
     }
 
+    pub(super) fn needed(&self) -> Duration {
+        self.needed
+    }
+
     /// Returns the wait that the device needs.
     pub(super) fn note_answer(&mut self, took: Duration) -> Duration {
         let with_margin_s = (took + took / 2).as_secs();

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use wire::clock;
 
-/// The next request waits no longer than this for an outcome. A device refuses a password quickly, but may hang on a channel
-/// whose camera is gone.
+/// The next request waits no longer than this for an outcome, unless the device is known to be slower. Most refuse a password
+/// quickly, but may hang on a channel whose camera is gone.
 const TURN_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Default)]
@@ -31,25 +31,26 @@ pub(super) struct Turn {
 }
 
 impl Turns {
-    /// Takes a turn for a request that has been waiting `since` then. The error says when the present turn ends at the latest.
-    pub(super) fn try_take(self: &Arc<Self>, since: Instant) -> Result<Turn, Instant> {
+    /// Takes a turn for a request that has been waiting `since` then, at a device that needs up to `pace`.
+    /// The error says when the present turn ends at the latest.
+    pub(super) fn try_take(self: &Arc<Self>, since: Instant, pace: Duration) -> Result<Turn, Instant> {
         let now = clock::now();
         let mut until = Ok(None);
         self.0.send_if_modified(|state| {
             until = match state.taken_until.filter(|until| *until > now) {
                 _ if state.accepted_at.is_some_and(|accepted| accepted >= since) => Ok(None),
                 Some(until) => Err(until),
-                None => Ok(Some(*state.taken_until.insert(now + TURN_MAX))),
+                None => Ok(Some(*state.taken_until.insert(now + TURN_MAX.max(pace)))),
             };
             false
         });
         until.map(|until| Turn { turns: self.clone(), until })
     }
 
-    pub(super) async fn take(self: &Arc<Self>, since: Instant) -> Turn {
+    pub(super) async fn take(self: &Arc<Self>, since: Instant, pace: Duration) -> Turn {
         loop {
             let mut changes = self.0.subscribe();
-            match self.try_take(since) {
+            match self.try_take(since, pace) {
                 Ok(turn) => return turn,
                 Err(until) => _ = tokio::time::timeout_at(until.into(), changes.changed()).await,
             }

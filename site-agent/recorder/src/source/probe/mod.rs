@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::{JoinHandle, JoinSet};
 use wire::StreamId;
+use wire::camera_tls::HandshakeError;
 use wire::proto::TunnelKind;
 
 use super::access::AllowedAddresses;
@@ -167,7 +168,11 @@ async fn secure(
     target: Arc<ProbeAddress>,
 ) -> std::io::Result<Box<dyn ByteStream>> {
     if endpoint.address().is_some() {
-        return Ok(Box::new(wire::camera_tls::handshake(connection).await.map_err(std::io::Error::other)?.0));
+        return match wire::camera_tls::handshake(connection).await {
+            Ok((secured, _)) => Ok(Box::new(secured)),
+            Err(HandshakeError::Broken) => Err(std::io::ErrorKind::UnexpectedEof.into()),
+            Err(error) => Err(std::io::Error::other(error)),
+        };
     }
     // The first answer shows that the other end of the tunnel has finished its handshake.
     let mut connection = Connection::new(connection);

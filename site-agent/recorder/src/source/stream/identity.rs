@@ -30,7 +30,7 @@ pub struct DeviceMacs {
 pub enum Likeness {
     /// Serial numbers and MAC addresses are equal.
     Same,
-    /// The serial numbers are equal, and there is nothing else to compare.
+    /// The serial numbers are equal, and nothing else proves anything.
     SameSerial,
     Different,
 }
@@ -42,7 +42,7 @@ impl DeviceMacs {
         Self { seen: self.seen.or(other.seen), stated: self.stated.or(other.stated) }
     }
 
-    /// `None` if the two have no kind of address in common.
+    /// `None` if they prove nothing.
     fn are_equal(self, other: Self) -> Option<bool> {
         let seen = self.seen.zip(other.seen).map(|(one, other)| one == other);
         let stated = self.stated.zip(other.stated).map(|(one, other)| one == other);
@@ -50,6 +50,7 @@ impl DeviceMacs {
         let is_confirmed = [self.seen, other.seen].contains(&self.stated);
         match (stated, seen) {
             (Some(true), Some(false)) => Some(is_confirmed),
+            (Some(true), None) => is_confirmed.then_some(true),
             _ => stated.or(seen),
         }
     }
@@ -111,6 +112,7 @@ pub(super) mod tests {
             (unit("A1", 1, 0), unit("a1", 0, 2), SameSerial),
             (unit("A1", 1, 0), unit("A1", 2, 0), Different),
             (unit("A1", 1, 1), unit("A1", 0, 1), Same),
+            (unit("A1", 1, 7), unit("A1", 0, 7), SameSerial),
             (unit("A1", 9, 1), unit("A1", 9, 2), Different),
             (unit("A1", 1, 1), unit("A1", 9, 1), Same),
             (unit("A1", 1, 7), unit("A1", 2, 7), Different),
