@@ -84,18 +84,18 @@ impl ControlLog {
                 leader(&rpc.vote)?;
                 let (term, was_found) = (rpc.vote.leader_id().term, self.rollbacks().went_back());
                 let answer = raft.append_entries(rpc).await.map_err(stopped)?;
-                if was_found && answer.is_success() {
+                if was_found && answer.is_ok() {
                     self.rollbacks().findings().follow(term);
                 }
-                Response::Append(answer)
+                Response::Append(answer.into())
             }
             Request::Vote(rpc) => {
                 candidate(&rpc.vote)?;
-                raft.vote(rpc).await.map_or_else(stopped, Response::Vote)
+                raft.vote(rpc.into_request(self.own_vote())).await.map_or_else(stopped, Response::Vote)
             }
             Request::PreVote(rpc) => {
                 candidate(&rpc.vote)?;
-                raft.pre_vote(rpc).await.map_or_else(stopped, Response::Vote)
+                raft.pre_vote(rpc.into_request(self.own_vote())).await.map_or_else(stopped, Response::Vote)
             }
             Request::Snapshot { vote, meta, state } => {
                 leader(&vote)?;

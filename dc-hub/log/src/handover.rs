@@ -22,11 +22,14 @@ impl ControlLog {
         if own.term == term {
             // openraft has no call to step down, but a leader does so when it votes for another.
             let vote = Vote::new(term + 1, NOBODY);
-            let _ = self
-                .raft()
-                .vote(VoteRequest { vote, last_log_id: own.last, leadership_transfer: true })
-                .await;
+            let leadership_transfer_from = Some(self.own_vote());
+            let _ =
+                self.raft().vote(VoteRequest { vote, last_log_id: own.last, leadership_transfer_from }).await;
         }
+    }
+
+    pub(crate) fn own_vote(&self) -> Vote {
+        self.raft().metrics().borrow_watched().vote
     }
 
     /// If this node leads, hands over leadership to the voter with the most complete log. Returns when that

@@ -43,6 +43,7 @@ mod positions;
 mod promises;
 mod propose;
 mod raft;
+mod raft_messages;
 mod recovery;
 mod replaced;
 mod rollback;

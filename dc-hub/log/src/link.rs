@@ -8,8 +8,8 @@ use decide::control::LogFormat;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 
@@ -180,10 +180,13 @@ impl RaftNetworkV2<Types> for Link {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RpcError> {
+    ) -> Result<AppendResult<Types>, RpcError> {
         self.check_format().await?;
+        let (before, last) = (rpc.prev_log_id, rpc.last_log_id());
         match self.ask_as_leader(rpc.vote, Request::Append(rpc), option.soft_ttl().max(APPEND_MIN)).await? {
-            Response::Append(answer) => Ok(answer),
+            Response::Append(answer) => answer
+                .into_result(before, last)
+                .ok_or_else(|| unreachable(format!("{} misses an entry before the first", self.target))),
             other => self.not_expected(&other),
         }
     }
@@ -193,7 +196,7 @@ impl RaftNetworkV2<Types> for Link {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RpcError> {
-        self.ask_as_candidate(rpc.last_log_id, Request::Vote(rpc), option.soft_ttl()).await
+        self.ask_as_candidate(rpc.last_log_id, Request::Vote(rpc.into()), option.soft_ttl()).await
     }
 
     async fn pre_vote(
@@ -201,7 +204,7 @@ impl RaftNetworkV2<Types> for Link {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RpcError> {
-        self.ask_as_candidate(rpc.last_log_id, Request::PreVote(rpc), option.soft_ttl()).await
+        self.ask_as_candidate(rpc.last_log_id, Request::PreVote(rpc.into()), option.soft_ttl()).await
     }
 
     async fn full_snapshot(

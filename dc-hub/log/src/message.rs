@@ -4,8 +4,7 @@ use decide::NodeId;
 use decide::control::{CommandRefusal, ControlCommand, ControlEvent};
 use decide::epoch::Generation;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +12,7 @@ use crate::disk_id::DiskId;
 use crate::error::MembershipChangeError;
 use crate::member::{Member, TwoVoterPolicy};
 use crate::raft::{Shared, SnapshotMeta, Types, Vote};
+use crate::raft_messages::{AppendAnswer, Candidacy};
 use crate::rollback::Progress;
 use crate::snapshot_pieces::Piece;
 
@@ -34,8 +34,8 @@ pub(crate) enum MembershipChange {
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Request {
     Append(AppendEntriesRequest<Types>),
-    Vote(VoteRequest<Types>),
-    PreVote(VoteRequest<Types>),
+    Vote(Candidacy),
+    PreVote(Candidacy),
     /// Only to a node that takes no pieces.
     Snapshot {
         vote: Vote,
@@ -62,7 +62,7 @@ pub(crate) enum Request {
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Response {
-    Append(AppendEntriesResponse<Types>),
+    Append(AppendAnswer),
     Vote(VoteResponse<Types>),
     Snapshot(SnapshotResponse<Types>),
     /// To any piece of a snapshot but the last.

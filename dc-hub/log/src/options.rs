@@ -72,7 +72,7 @@ impl RaftTimeouts {
             // A restarted leader needs another election, since its newest commit index may not be on disk.
             enable_leader_restore: Some(false),
             // Retry soon, since there are only a few hub nodes.
-            backoff: "100ms 200ms ...500ms".to_owned(),
+            backoff: Some("100ms 200ms ...500ms".to_owned()),
             ..Config::default()
         };
         config.validate().map(Arc::new).map_err(|error| error.to_string())

@@ -116,7 +116,7 @@ impl ControlLog {
     pub(crate) async fn give_way(&self, vote: Vote, leaders: Generation) -> Response {
         let empty =
             AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        if !self.raft().append_entries(empty).await.is_ok_and(|answer| answer.is_success()) {
+        if !self.raft().append_entries(empty).await.is_ok_and(|answer| answer.is_ok()) {
             return Response::NotDone(format!("{} knows a later leader", self.me()));
         }
         self.rollbacks().end_generation(leaders.max(self.state().generation()), UnixMicros::MAX);

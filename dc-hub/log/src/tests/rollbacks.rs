@@ -196,7 +196,7 @@ async fn a_node_that_fetches_the_log_anew_does_not_lead_where_it_was_once_the_on
     let vote = logs[&leader].disk().get("vote").unwrap().unwrap();
     let entries = logs[&leader].disk().entries(0..alone + 1).unwrap();
     let batch = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
-    assert!(logs[&1].raft().append_entries(batch).await.unwrap().is_success());
+    assert!(logs[&1].raft().append_entries(batch).await.unwrap().is_ok());
     assert!(tokio::time::timeout(Duration::from_secs(3), wait_for_leader([&logs[&1]])).await.is_err());
     assert!(logs[&1].is_fetched_anew());
 
