@@ -114,10 +114,6 @@ impl Lateness {
         if self.stuck_for(now) >= LATE_AFTER { Some(now) } else { self.late.map(|spell| spell.last) }
     }
 
-    fn late_since(&self, now: BootInstant) -> Option<BootInstant> {
-        self.late?.overloaded_since(now)
-    }
-
     fn overloaded_since(&self, now: BootInstant) -> Option<BootInstant> {
         [self.late, self.holding_back].into_iter().filter_map(|spell| spell?.overloaded_since(now)).min()
     }
@@ -203,14 +199,14 @@ impl NodeLoad {
         self.late_at().is_some_and(|at| boot().since(at) < LATE_FOR)
     }
 
-    /// Whether it was late so recently that this may be the beginning of an overload.
+    /// Whether it was behind so recently that this may be the beginning of an overload.
     pub fn may_be_overloaded(&self) -> bool {
-        self.late_at().is_some_and(|at| boot().since(at) < OVERLOADED_AFTER)
+        self.behind_at().is_some_and(|at| boot().since(at) < OVERLOADED_AFTER)
     }
 
-    /// Whether it has been late again and again for some seconds, so that its probes say little about cameras.
-    pub fn keeps_being_late(&self) -> bool {
-        self.lateness.lock().late_since(boot()).is_some()
+    /// Whether it has been behind for some seconds. Its probes then say little about cameras, since it is slow to connect to them.
+    pub fn is_overloaded(&self) -> bool {
+        self.lateness.lock().overloaded_since(boot()).is_some()
     }
 
     /// Since when it keeps being late, or keeps holding footage back so as not to be.
@@ -269,7 +265,7 @@ mod tests {
             lateness.overloaded_since(now).is_some()
         };
         assert_eq!([overloaded_after(20), overloaded_after(40)], [false, true]);
-        assert_eq!((lateness.late_at(now), lateness.late_since(now)), (None, None));
+        assert_eq!(lateness.late_at(now), None);
         assert_eq!(lateness.overloaded_since(now + OVERLOADED_AFTER), None);
     }
 

@@ -196,7 +196,7 @@ impl NodeStatus {
     fn sites_in_doubt(&self, links: &BTreeMap<SiteId, SiteLink>) -> BTreeSet<String> {
         const JUST_BACK: Duration = Duration::from_secs(30);
         let (load, now) = (&self.downlink.load, wire::clock::wall());
-        let (is_sure, is_late) = (load.keeps_being_late(), load.may_be_overloaded());
+        let (is_sure, is_late) = (load.is_overloaded(), load.may_be_overloaded());
         let was_down = |link: &SiteLink| !link.connected || now.since(link.since_us) < JUST_BACK;
         links
             .iter()

@@ -263,7 +263,7 @@ impl SiteRoutes {
         site: &SiteRecord,
         budget: RecordingLoad,
     ) -> BTreeMap<CameraId, CameraProtection> {
-        let (selected, is_overloaded) = (self.selected_streams(site), self.options.load.keeps_being_late());
+        let (selected, is_overloaded) = (self.selected_streams(site), self.options.load.is_overloaded());
         let found = standby_readiness(&site.cameras, &self.answering, budget, |camera, role| {
             self.last_trial(camera, role).map(trial)
         });
