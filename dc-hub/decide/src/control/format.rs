@@ -85,6 +85,9 @@ impl LogFormat {
     pub const NEW_CAMERAS: Self = Self(11);
     /// A request for approval keeps its footage.
     pub const REQUEST_HOLDS: Self = Self(11);
+    /// The second node that probes a site's cameras is in another failure domain than the first. Nodes that read it also know what
+    /// the others have, so that sites can leave a failed keeper in a hub without an object store.
+    pub const DOMAINS: Self = Self(11);
     pub const NEWEST: Self = Self::LINES;
 
     pub fn is_first(&self) -> bool {

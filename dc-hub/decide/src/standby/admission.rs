@@ -89,12 +89,13 @@ pub fn sites_without_room<'a>(state: &'a ControlState, down: &BTreeSet<HostId>) 
     open.into_iter().filter(lacks_room).map(|(name, _)| name).collect()
 }
 
-/// What a standby for this site needs, if `holder` is the host of the recorder that it would replace.
-pub fn placement_request(
+/// What the next standby of this site needs.
+fn placement_request(
     state: &ControlState,
     (name, site): (&SiteId, &SiteRecord),
-    holder: &HostId,
+    is_lost: impl Fn(&HostId) -> bool,
 ) -> PlacementRequest {
+    let holder = site.holder();
     let candidates = state.possible_standbys(name, site).map(|host| {
         let is_holder = (holder == host).then_some(IneligibleReason::HasAuthority);
         (host.clone(), is_holder.or_else(|| state.ineligible(name, host)))
@@ -106,6 +107,11 @@ pub fn placement_request(
         how: site.use_of_next_standby(),
         prefer: site.spec.prefer.clone(),
         current: site.placement.clone(),
+        backup_prober: site
+            .candidate()
+            .filter(|host| is_lost(host))
+            .and_then(|_| state.backup_prober(name))
+            .cloned(),
         avoid_domain: state.hosts().get(holder).map(|host| host.spec.domain.clone()),
         candidates: candidates.collect(),
         colocated: site.colocated_hosts.clone(),
@@ -121,16 +127,22 @@ pub fn hub_standby_hosts(state: &ControlState) -> BTreeSet<HostId> {
     state.hosts().iter().filter(|(_, host)| !host.revoked && node(host)).map(|(id, _)| id.clone()).collect()
 }
 
-/// Where every site's standby would be if the hosts in `lost` were gone.
-pub fn placement_after_host_loss(state: &ControlState, lost: &BTreeSet<HostId>) -> Placement {
-    let hosts = free_capacity(state, |host| lost.contains(host));
+/// The next standby of every site that needs one, without the lost hosts. The leader assigns these, and a plan predicts them.
+pub fn place_standbys(state: &ControlState, is_lost: impl Fn(&HostId) -> bool) -> Placement {
     let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
-    // An active standby on a remaining host already has its capacity.
-    let open =
-        wanting.filter(|(_, site)| site.authority.delegated_to().is_none_or(|host| lost.contains(host)));
-    let needs: Vec<PlacementRequest> =
-        open.map(|(name, site)| placement_request(state, (name, site), &site.spec.home)).collect();
-    place(&needs, &hosts)
+    let needs = wanting.map(|(name, site)| placement_request(state, (name, site), &is_lost));
+    place(&Vec::from_iter(needs), &free_capacity(state, &is_lost))
+}
+
+/// What [`place_standbys`] gives the sites that no standby on a remaining host has taken over.
+pub fn placement_after_host_loss(state: &ControlState, lost: &BTreeSet<HostId>) -> Placement {
+    let is_open = |name: &SiteId| {
+        state.site(name).and_then(|site| site.authority.delegated_to()).is_none_or(|host| lost.contains(host))
+    };
+    let mut placement = place_standbys(state, |host| lost.contains(host));
+    placement.placed.retain(|name, _| is_open(name));
+    placement.unplaced.retain(|name, _| is_open(name));
+    placement
 }
 
 /// All subsets of `hosts` with `count` members.

@@ -24,6 +24,8 @@ pub struct PlacementRequest {
     pub prefer: Vec<HostId>,
     /// Its present standby host. It may get a better one, but never loses it without a replacement.
     pub current: Option<HostId>,
+    /// If its present host is lost: the second host that probes its cameras, which is ready soonest.
+    pub backup_prober: Option<HostId>,
     /// The failure domain of the recorder to be replaced, to be avoided if possible.
     pub avoid_domain: Option<String>,
     /// The hosts to look at, each with the reason why it can't run this standby, if there is one.
@@ -114,6 +116,7 @@ fn best_host<'a>(
             need.prefer.iter().position(|preferred| preferred == host).unwrap_or(need.prefer.len()),
             need.colocated.contains(host),
             need.current.as_ref() != Some(host),
+            need.backup_prober.as_ref() != Some(host),
             Reverse(left.spare_rate()),
             host,
         );

@@ -67,6 +67,7 @@ fn need(n: u64, priority: u8, cameras: u32) -> PlacementRequest {
         load: room_for(cameras),
         prefer: Vec::new(),
         current: None,
+        backup_prober: None,
         avoid_domain: None,
         how: crate::control::RoomUse::Waiting,
         candidates: candidates(&[]),

@@ -1,6 +1,7 @@
 //! Which hosts may record for a site, and which ones probe its cameras.
 
 use super::{ControlState, SiteRecord};
+use crate::control::format::LogFormat;
 use crate::control::hosts::HostRecord;
 use crate::control::spec::HostKind;
 use crate::ids::{HostId, SiteId};
@@ -67,7 +68,7 @@ impl ControlState {
     }
 
     /// A second node that probes a site's cameras, in case the standby's host fails together with the site's
-    /// recorder. No capacity is reserved there.
+    /// recorder. It is in another failure domain if possible. No capacity is reserved there.
     pub fn backup_prober(&self, site: &SiteId) -> Option<&HostId> {
         self.backup_prober_of(site, self.site(site)?)
     }
@@ -83,12 +84,15 @@ impl ControlState {
             return None;
         }
         let home = self.hosts.get(&site.spec.home).map(|host| &host.spec.domain);
+        let first = site.placement.as_ref().or(site.authority.standby_host());
+        let first = first.filter(|_| self.format >= LogFormat::DOMAINS).and_then(|host| self.hosts.get(host));
         let others = self.hosts.nodes().filter(|(id, host)| {
             !site.is_current_or_next_standby(id) && self.ineligibility((name, site), (id, host)).is_none()
         });
         let rank = |(id, host): &(&HostId, &HostRecord)| {
             let preferred = site.spec.prefer.iter().position(|preferred| preferred == *id);
-            (home == Some(&host.spec.domain), preferred.unwrap_or(usize::MAX), lot(name, id))
+            let is_beside_first = first.is_some_and(|first| first.spec.domain == host.spec.domain);
+            (is_beside_first, home == Some(&host.spec.domain), preferred.unwrap_or(usize::MAX), lot(name, id))
         };
         others.min_by_key(rank).map(|(id, _)| id)
     }

@@ -30,7 +30,7 @@ impl ControlState {
         self.membership.voters().into_iter().filter(stores)
     }
 
-    /// A witness has none, and a full node none until it has registered itself.
+    /// A node has none until it has registered itself, which a witness does only to name its failure domain.
     pub fn host_of_node(&self, node: NodeId) -> Option<(&HostId, &HostRecord)> {
         self.hosts.nodes().find(|(_, host)| host.spec.kind == HostKind::Node(node))
     }

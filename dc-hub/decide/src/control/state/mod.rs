@@ -2,6 +2,7 @@
 //! the HTTP API.
 
 mod certificates;
+mod domains;
 mod holds;
 mod hosts;
 mod keepers;

@@ -41,6 +41,8 @@ pub(super) struct Leader {
     hinted_silent: BTreeMap<SiteId, BootInstant>,
     /// Hosts that sent no reports, and when that was noticed.
     silent_hosts: BTreeMap<HostId, BootInstant>,
+    /// Since standbys were last assigned, a site was found whose next standby is on one of them.
+    has_lost_a_host: bool,
     /// When a freeze was last proposed, and of which sites.
     last_freeze: Option<(BootInstant, BTreeSet<SiteId>)>,
     random: SmallRng,
@@ -84,6 +86,7 @@ impl Leader {
             assistance_pending_since: BTreeMap::new(),
             hinted_silent: BTreeMap::new(),
             silent_hosts: BTreeMap::new(),
+            has_lost_a_host: false,
             last_freeze: None,
             random,
         }

@@ -1,12 +1,11 @@
 //! Assigns a standby host to every site that needs one.
 
 use super::{Leader, Proposals, SiteView};
-use crate::control::{ControlCommand, ControlState, StandbyRoom};
+use crate::control::{ControlCommand, ControlState, LogFormat, StandbyRoom};
 use crate::ids::HostId;
 use crate::quorum::output::QuorumAction;
 use crate::quorum::retry::ProposalKind;
-use crate::standby::admission::{committed_rooms, free_capacity, needs_standby, placement_request};
-use crate::standby::{PlacementRequest, place};
+use crate::standby::admission::{committed_rooms, needs_standby, place_standbys};
 
 impl Leader {
     /// Replaces a standby host that is not eligible any more or sends no reports. If the site's recorder is
@@ -21,7 +20,10 @@ impl Leader {
         if mute {
             self.silent_hosts.insert(host.clone(), look.now);
         }
-        if mute || look.state.ineligible(look.name, host).is_some() {
+        if mute && !in_doubt && needs_standby(look.site) {
+            // Its sites compete for the room that is left, so they are placed together.
+            self.has_lost_a_host = true;
+        } else if mute || look.state.ineligible(look.name, host).is_some() {
             let (site, host) = (look.name.clone(), self.ready_backup(look));
             says.propose(look.name, ProposalKind::AssignStandby, || ControlCommand::AssignStandby {
                 site,
@@ -39,7 +41,7 @@ impl Leader {
         (well && look.state.check_eligible(look.name, reserve).is_ok()).then(|| reserve.clone())
     }
 
-    /// Assigns hosts to sites without a standby, and moves sites whose host has too little capacity.
+    /// Assigns hosts to sites without a standby, and moves sites whose host is lost or has too little capacity.
     pub(super) fn assign_standbys(&mut self, state: &ControlState, says: &mut Proposals<'_>) {
         let now = says.now;
         let again = says.watch.settings.host_retry_after;
@@ -50,23 +52,24 @@ impl Leader {
         if state.should_share_room_by_priority() {
             says.out.push(QuorumAction::Propose(ControlCommand::ShareRoomByPriority));
         }
+        if state.should_probe_across_domains() {
+            says.out.push(QuorumAction::Propose(ControlCommand::RaiseFormat { format: LogFormat::DOMAINS }));
+        }
         let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
-        if wanting.clone().all(|(_, site)| site.placement.is_some())
+        if !std::mem::take(&mut self.has_lost_a_host)
+            && wanting.clone().all(|(_, site)| site.placement.is_some())
             && !committed_rooms(state).values().any(StandbyRoom::is_overcommitted)
         {
             return;
         }
         let is_silent =
             |host: &HostId| self.silent_hosts.contains_key(host) || says.watch.is_node_gone(now, state, host);
-        let hosts = free_capacity(state, is_silent);
-        let needs: Vec<PlacementRequest> =
-            wanting.map(|(name, site)| placement_request(state, (name, site), site.holder())).collect();
-        let plan = place(&needs, &hosts);
-        for need in needs {
-            let host = plan.placed.get(&need.site).cloned();
-            if host != need.current {
-                let site = need.site.clone();
-                says.propose(&need.site, ProposalKind::AssignStandby, || ControlCommand::AssignStandby {
+        let plan = place_standbys(state, is_silent);
+        for (name, known) in wanting {
+            let host = plan.placed.get(name).cloned();
+            if host != known.placement {
+                let site = name.clone();
+                says.propose(name, ProposalKind::AssignStandby, || ControlCommand::AssignStandby {
                     site,
                     host,
                 });

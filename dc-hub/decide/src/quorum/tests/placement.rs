@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::authority::AuthorityStage;
-use crate::control::{BitsPerSecond, CameraSpec, ControlCommand, ControlEvent, HostKind};
-use crate::fixtures::{Log, camera, camera_spec, host_spec, hub, secs, site};
+use crate::control::{BitsPerSecond, CameraSpec, ControlCommand, ControlEvent, HostKind, SiteSpec};
+use crate::fixtures::{Log, camera, camera_spec, host_spec, hub, secs, site, site_spec};
 use crate::ids::{CameraId, NodeId};
+use crate::standby::admission::placement_after_host_loss;
 
 /// Nine sites with two cameras each, three at each node; the nodes have room for no more than these.
 fn full_hub() -> Log {
@@ -62,4 +63,48 @@ fn a_site_that_grows_moves_to_a_host_with_room() {
     let mut world = World::with(log, 2);
     world.commit(grown(1, 2, 6, camera_spec().main_rate));
     world.until(secs(5), |world| world.log.state.site(&site(1)).unwrap().placement == Some(hub(3)));
+}
+
+#[test]
+fn after_the_loss_of_a_node_the_sites_are_where_the_plan_said() {
+    for seed in 0..24 {
+        // Five sites, and room for two on each node.
+        let mut log = Log::fleet(0);
+        for n in 1..=3 {
+            let spec = host_spec(HostKind::Node(NodeId(n)), &format!("dc-{n}"), 4);
+            log.must(ControlCommand::SetHost { host: hub(n), spec });
+        }
+        for n in 1..=5 {
+            log.add_site(n);
+            let priority = if seed % 2 == 0 { 1 } else { n as u8 };
+            log.must(ControlCommand::SetSite { site: site(n), spec: SiteSpec { priority, ..site_spec(n) } });
+            log.must(ControlCommand::AssignStandby {
+                site: site(n),
+                host: Some(hub((n + seed / 6) % 3 + 1)),
+            });
+        }
+        let (mut world, lost) = (World::with(log, seed), seed % 3 + 1);
+        world.advance(secs(5));
+        let plan = placement_after_host_loss(&world.log.state, &[hub(lost)].into());
+        assert_eq!(plan.unplaced.len(), 1);
+        world.kill(lost, secs(1));
+        world.advance(secs(40));
+        let sites = world.log.state.sites().iter();
+        let placed = sites.filter_map(|(name, site)| Some((name.clone(), site.placement.clone()?)));
+        assert_eq!(BTreeMap::from_iter(placed), plan.placed, "seed {seed}");
+    }
+}
+
+#[test]
+fn the_second_node_that_probes_is_in_another_domain_than_the_standby() {
+    let mut log = Log::fleet(10);
+    for (n, domain) in [(1, "east"), (2, "east"), (3, "west")] {
+        log.must(ControlCommand::SetHost {
+            host: hub(n),
+            spec: host_spec(HostKind::Node(NodeId(n)), domain, 20),
+        });
+    }
+    let is_apart = |log: &Log| (1..=10).all(|n| log.state.backup_prober(&site(n)) == Some(&hub(3)));
+    assert!(!is_apart(&log), "nodes of an earlier release must compute the same");
+    World::with(log, 1).until(secs(5), |world| is_apart(&world.log));
 }
