@@ -29,6 +29,7 @@ impl HubView {
                 id: id.0,
                 address: members.get(id).map(|member| member.address.clone()).unwrap_or_default(),
                 role: if is_witness { HubNodeRole::Witness } else { HubNodeRole::Full },
+                domain: state.domain_of(*id).map(str::to_owned),
                 voter: state.membership().contains(*id),
                 // A follower remembers a dead leader until another one is elected.
                 leader: leader == Some(*id) && node.state != NodeState::Down && nodes.reach_majority,

@@ -13,6 +13,7 @@ use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use cluster::issuers::Issuers;
 use control_log::MembershipChangeError;
+use decide::NodeId;
 use serve::{ApiError, AuditDetails, ErrorKind, Reach, needs};
 use service::metrics::Encoder;
 use tokio::sync::Semaphore;
@@ -22,6 +23,7 @@ use wire::SiteId;
 
 use super::Quorum;
 use super::node_requests::NodeRejection;
+use super::plan::PlannedNode;
 use super::site_requests::Rejection;
 use super::views::exposed_passwords;
 
@@ -137,6 +139,7 @@ fn answer(outcome: Result<RequestOutcome, Rejection>) -> Done<RequestOutcome> {
 async fn plan_node_failures(
     State(quorum): State<Quorum>,
     Extension(caller): Extension<Caller>,
+    Extension(issuers): Extension<Arc<Issuers>>,
     Query(failures): Query<NodeFailures>,
 ) -> Result<Json<CapacityPlan>, ApiError> {
     let lose = failures.lose.unwrap_or(1);
@@ -153,9 +156,24 @@ async fn plan_node_failures(
     let plan = move || {
         let _permit = permit;
         let is_visible = |site: &SiteId| caller.may(Right::View, site);
-        super::plan::plan(&quorum.log().state(), lose, &quorum.standby_cameras(), &is_visible)
+        let nodes = planned_nodes(&quorum, &issuers);
+        super::plan::plan(&quorum.log().state(), &nodes, lose, &quorum.standby_cameras(), &is_visible)
     };
     tokio::task::spawn_blocking(plan).await.map(Json).map_err(ApiError::internal)
+}
+
+fn planned_nodes(quorum: &Quorum, issuers: &Issuers) -> BTreeMap<NodeId, PlannedNode> {
+    let (members, keepers) = (quorum.log().members().borrow().clone(), quorum.keepers.as_ref());
+    let planned = |id: NodeId, name: &str| PlannedNode {
+        name: name.to_owned(),
+        is_down: keepers.is_some_and(|keepers| keepers.is_down(id)),
+        has_issuer: issuers.has_issuer(id) == Some(true),
+        only_footage_of: keepers
+            .into_iter()
+            .flat_map(|keepers| keepers.periods_lost_with(id).into_keys())
+            .collect(),
+    };
+    members.iter().map(|(id, member)| (*id, planned(*id, &member.name))).collect()
 }
 
 /// How far a hub node has been emptied

@@ -198,7 +198,13 @@ impl Registration {
         let can_share =
             state.format() >= LogFormat::SHARED_ROOM || known.is_some_and(|known| known.spec == spec);
         let spec = HostSpec { sites_at_once: policy.sites_at_once.filter(|_| can_share), ..spec };
-        let wanted = self.own.full && known.is_none_or(|known| known.spec != spec && !known.revoked);
+        // A witness runs no standbys, and registers only to name its failure domain.
+        let spec = match self.own.full {
+            true => spec,
+            false => HostSpec { capacity: RecordingLoad::default(), sites_at_once: None, ..spec },
+        };
+        let has_news = self.own.full || known.is_some() || policy.domain != self.own.host.as_str();
+        let wanted = has_news && known.is_none_or(|known| known.spec != spec && !known.revoked);
         wanted.then(|| ControlCommand::SetHost { host: self.own.host.clone(), spec })
     }
 

@@ -1,6 +1,7 @@
 //! `holdfast plan`: whether every site has a standby, also after the loss of hub nodes, how much of its limits the hub uses, and what an object store costs.
 
 mod cost;
+mod domains;
 mod limits;
 mod store;
 
@@ -25,6 +26,9 @@ pub struct Args {
     /// Number of simultaneous node failures to plan for; every combination is checked
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(0..=3))]
     lose: u32,
+    /// Also fail unless the hub outlives the loss of each failure domain that its nodes name
+    #[arg(long)]
+    domains: bool,
     /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
@@ -52,6 +56,11 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     }
     let hub = args.target.open()?;
     let plan = hub.fetch::<CapacityPlan>(&format!("/plan?lose={}", args.lose))?.value;
+    if args.domains && plan.domains.is_empty() {
+        bail!(
+            "this hub knows no failure domains: update it, and set standby.domain in the hub.toml of each node"
+        );
+    }
     let status = hub.get_typed::<Status>("status", "/status").map(|answer| answer.value);
     let limits = match &status {
         Ok(Status::Hub(status)) => limits::of_hub(status, args.lose as usize),
@@ -76,7 +85,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
             &(describe(&plan, colours()) + &lines + &limits.unwrap_or_default() + &store.unwrap_or_default()),
         )?;
     }
-    Ok(plan.ok)
+    Ok(plan.ok && (!args.domains || plan.domains.iter().all(|domain| domain.ok)))
 }
 
 fn store_plan(hub: &Client, status: Status, args: &StoreArgs) -> anyhow::Result<Option<StorePlan>> {
@@ -103,12 +112,16 @@ fn describe(plan: &CapacityPlan, colours: bool) -> String {
     for (name, sites) in plan.hosts.iter().filter_map(|(name, host)| Some((name, host.sites_at_once?))) {
         text += &format!("{} reserves room for any {sites} of its sites\n", crate::client::clean(name));
     }
+    if !plan.down.is_empty() {
+        text += &format!("down, and counted as lost: {}\n", crate::client::clean(&plan.down.join(", ")));
+    }
     for case in &plan.cases {
         text += &format!("{}\n", self::case(case, colours));
     }
     if plan.cases.is_empty() {
         text += "the hub has fewer nodes than --lose\n";
     }
+    text.extend(plan.domains.iter().map(|domain| domains::describe(domain, colours)));
     for (camera, says) in &plan.not_protected {
         let line = format!("camera {camera} is {says}");
         text += &format!("{}\n", Tone::Bad.paint(&crate::client::clean(&line), colours));
@@ -122,6 +135,10 @@ fn case(case: &LossCase, colours: bool) -> String {
         if lost.is_empty() { "with all nodes".to_owned() } else { format!("without {}", lost.join(" and ")) };
     if unplaced.is_empty() {
         return Tone::Good.paint(&format!("{lost}: all {placed} sites have a standby"), colours);
+    }
+    if !case.has_majority && unplaced.values().any(|reasons| !reasons.is_empty()) {
+        return Tone::Bad
+            .paint(&format!("{lost}: no majority is left, so no standby can be started"), colours);
     }
     let mut text = Tone::Bad.paint(
         &format!("{lost}: {} of {} sites have no standby", unplaced.len(), placed + unplaced.len()),

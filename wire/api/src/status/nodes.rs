@@ -24,6 +24,9 @@ pub struct HubNode {
     /// Where sites and other nodes reach it: `host:port`.
     pub address: String,
     pub role: HubNodeRole,
+    /// Its failure domain, if its configuration names one.
+    #[serde(default)]
+    pub domain: Option<String>,
     /// A new node only follows at first.
     pub voter: bool,
     pub leader: bool,

@@ -10,6 +10,7 @@
   import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
   import { t } from '../../texts';
+  import Domains from './Domains.svelte';
   import InviteDialog from './InviteDialog.svelte';
   import KeptSites from './KeptSites.svelte';
   import NodeRow from './NodeRow.svelte';
@@ -79,6 +80,8 @@
           </tbody>
         </table>
       </section>
+
+      {#if nodes.some(({ domain }) => domain)}<Domains />{/if}
 
       <Loaded of={store}>{#snippet children(value)}<Store store={value} />{/snippet}</Loaded>
 

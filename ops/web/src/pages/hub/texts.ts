@@ -1,4 +1,5 @@
 import { count, number } from '../../lib/count';
+import { domains } from './domain-texts';
 import { store } from './store-texts';
 
 const list = (names: string[]) => new Intl.ListFormat('en-GB').format(names);
@@ -25,6 +26,7 @@ export const hub = {
   partly: (n: number) => `without ${count(n, 'site')}`,
 
   store,
+  domains,
 
   nodes: 'Nodes',
   node: 'Node',
