@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{
-    CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, NodeReport, NodeRetention,
+    CertificateStatus, ControlLogHealth, HoldCounts, HubStatus, IncomingTransfer, NodeReport, NodeRetention,
     QuarantinedLedger, SingleCopy, SiteLink, SiteRemoval, StandbyTransfers, Status, StreamFindings,
     VaultStatus, WorkerState,
 };
@@ -109,7 +109,14 @@ impl NodeStatus {
             omitted: None,
             rollout,
             vault: Some(report.vault),
-            holds: Some(holds::counts(&state)),
+            holds: Some(HoldCounts {
+                at_risk: self
+                    .hub
+                    .keepers()
+                    .map(|keepers| holds::at_risk(&state, keepers))
+                    .unwrap_or_default(),
+                ..holds::counts(&state)
+            }),
             store: Some(self.hub.store(&nodes).summary),
             control_log: ControlLogHealth {
                 trouble: report.trouble,

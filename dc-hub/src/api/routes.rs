@@ -13,6 +13,7 @@ use custody::cases::Cases;
 use custody::deletions::{self, Deletions};
 use custody::disks::DiskUpkeep;
 use custody::holds;
+use custody::keepers::Keepers;
 use custody::retention::http as retention_http;
 use custody::storage::Storage;
 use custody::storage::key_service::{self, KeyService};
@@ -56,6 +57,7 @@ use crate::report::{self, Reporter};
 /// The services of the lower floors that the API shows or uses.
 pub(crate) struct Services {
     pub(crate) cases: Cases,
+    pub(crate) keepers: Keepers,
     pub(crate) disks: DiskUpkeep,
     pub(crate) storage: Storage,
     pub(crate) hub_keys: Arc<encryption::HubKeys>,
@@ -81,6 +83,7 @@ pub(crate) async fn start(
     let NodeContext { config: running_config, log, relay, vault, workers, .. } = node;
     let Services {
         cases,
+        keepers,
         disks,
         storage,
         hub_keys,
@@ -111,7 +114,7 @@ pub(crate) async fn start(
     let public_certificate = PublicCertificate::start(node);
     let link_address = public_certificate.link_address(running_config.clone());
     let other_nodes = HubNodes::new(relay, log, &hub, &cases, &storage);
-    let holds = holds::http::HoldApiState::new(node, tails.clone(), other_nodes.clone());
+    let holds = holds::http::HoldApiState::start(node, keepers, tails.clone(), other_nodes.clone());
     let more =
         routes(downlink, &storage, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
     let more =

@@ -208,7 +208,7 @@ async fn run_until(
         marks,
     };
     let (quorum, mut quorum_ended) =
-        Quorum::start(context, ports, keepers, downlink.sites.clone(), node.gateways.clone())?;
+        Quorum::start(context, ports, keepers.clone(), downlink.sites.clone(), node.gateways.clone())?;
     let standbys = quorum.clone();
     drills.set_module_protection(Box::new(move |site| standbys.module_protection(site)));
 
@@ -242,6 +242,7 @@ async fn run_until(
     let retention = disk_upkeep.retention.clone();
     let services = routes::Services {
         cases,
+        keepers,
         disks: disk_upkeep,
         storage: storage.clone(),
         hub_keys,

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{Cluster, play};
+use holdfast_tests::cluster::{CAMERA, Cluster, play};
 use holdfast_tests::rot;
 use holdfast_tests::scene::{PATIENCE, number};
-use testbed::rig::{Daemon, wait_until};
+use testbed::rig::{Daemon, eventually, wait_until};
 
 fn refused(hub: &Daemon, line: &str, why: &str) -> anyhow::Result<()> {
     let answer = hub.holdfast_of(None, line)?;
@@ -100,6 +100,48 @@ fn sites_are_spread_and_moved_and_lose_nothing_when_one_node_is_drained_and_anot
             ensure!(account.holes.is_empty(), "{site}: {:?}", account.holes);
         }
         Ok(())
+    });
+}
+
+#[test]
+#[ignore = "long: sites wait 20 s for their keeper; ops/test.sh --long"]
+fn new_footage_leaves_a_dead_keeper_and_old_footage_follows_only_once_that_is_declared_lost() {
+    play(3, 1, |cluster| {
+        let (at, site) = (cluster.vault_node(0)?, &cluster.sites[0]);
+        let [keeper, one, other] = [0, 1, 2].map(|next| &cluster.hubs[(at + next) % 3]);
+        wait_until("the keeper has two segments", PATIENCE, || Ok(files(keeper, "shop-1")?.len() >= 2))?;
+        let older = files(keeper, "shop-1")?;
+        cluster.await_recorded(keeper, 0, wire::clock::wall(), 8.0)?;
+        let died = keeper.kill()?;
+        let has_footage = |node: &&Daemon| files(node, "shop-1").is_ok_and(|files| !files.is_empty());
+        let took =
+            wait_until("another node gets footage", PATIENCE, || Ok([one, other].iter().any(has_footage)))?;
+        eprintln!("new footage reached another node after {took:.1?}");
+        let next = cluster.keeper(0)?;
+        let successor = &cluster.hubs[next];
+        let since_death =
+            format!("/sites/shop-1/cameras/{CAMERA}/coverage?from={}&to={}", died.0, died.0 + 20_000_000);
+        wait_until("it has the time of the outage too", PATIENCE, || {
+            Ok(successor.get(&since_death)?["recorded_s"].as_f64() > Some(19.9))
+        })?;
+        let is_sent_again =
+            |node: &Daemon| anyhow::Ok(files(node, "shop-1")?.iter().any(|file| older.contains(file)));
+        wait_until("the site has sent all", PATIENCE, || Ok(site.get("/status")?["uplink"]["unacked"] == 0))?;
+        ensure!(!is_sent_again(successor)?, "older footage was sent again");
+
+        // The third node knows what the dead one has, even after a restart.
+        let third = &cluster.hubs[3 - at - next];
+        third.kill()?;
+        third.start()?;
+        eventually("the site moves on", PATIENCE, || {
+            third.holdfast(&format!("vault move shop-1 --to {}", third.name))
+        })?;
+        wait_until("the third node gets footage", PATIENCE, || Ok(files(third, "shop-1")?.len() >= 3))?;
+        ensure!(!is_sent_again(third)?, "older footage was sent again after a restart");
+
+        third.remove_lost(keeper)?;
+        wait_until("the site sends what the lost node had", PATIENCE, || has_all(third, "shop-1", &older))?;
+        await_in_sync(cluster, 3 - at - next, 0)
     });
 }
 

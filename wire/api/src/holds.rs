@@ -7,6 +7,7 @@ use utoipa::ToSchema;
 use wire::{SiteId, UnixMicros};
 
 use crate::fetches::Amount;
+use crate::status::SingleCopyPeriod;
 
 /// Footage that must not be deleted.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -49,6 +50,9 @@ pub struct HoldView {
     /// Whether its end has passed.
     pub over: bool,
     pub detail: String,
+    /// Set if the only known copy of some of its footage is on the disk of one hub node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub single_copy: Option<SingleCopyPeriod>,
     /// With an object store: footage before these times was approved for deletion before the hold was placed, and may still go. By
     /// camera; `*` stands for all others. Absent if the hold is certain of all that exists.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

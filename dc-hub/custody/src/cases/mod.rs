@@ -23,6 +23,7 @@ mod stored;
 mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -40,7 +41,7 @@ use decide::control::{CommandRefusal, ControlCommand, ControlState};
 use parking_lot::Mutex;
 use serve::Exports;
 use tokio::sync::Notify;
-use wire::SiteId;
+use wire::{SiteId, UnixMicros};
 
 use crate::storage::Storage;
 use folder::Folder;
@@ -183,6 +184,13 @@ impl Cases {
         all.iter().filter(|(_, case)| nodes.is_only_on(case, node)).map(|(id, _)| id.clone()).collect()
     }
 
+    /// The cameras and times of a site that the hub's cases have.
+    pub(crate) fn footage_of(&self, site: &SiteId) -> Vec<(String, Range<UnixMicros>)> {
+        let state = self.log.state();
+        let cases = state.cases().all().values().filter(|case| case.site == *site && !case.is_deleted);
+        cases.flat_map(|case| record::footage(case)).collect()
+    }
+
     /// The nodes to ask for the files of one of the hub's cases before this one tries.
     pub async fn servers(&self, id: &str) -> Vec<NodeId> {
         let state = self.log.state();
@@ -221,7 +229,13 @@ impl Cases {
             (id, Node { is_full: full.contains(&id), is_draining: state.is_draining(id), presence })
         };
         let members = self.relay.members().into_keys().chain([self.me]);
-        Nodes { all: members.map(node).collect(), has_store: self.storage.keeping().has_store() }
+        let domains =
+            full.iter().filter_map(|id| Some((*id, state.host_of_node(*id)?.1.spec.domain.clone())));
+        Nodes {
+            all: members.map(node).collect(),
+            domains: domains.collect(),
+            has_store: self.storage.keeping().has_store(),
+        }
     }
 
     /// Returns a state with the change, once the nodes that are up have it too: a client's next request may go to any of them.

@@ -1,6 +1,6 @@
 //! Where a case needs copies, and who makes them. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use decide::NodeId;
 use decide::control::cases::CaseRecord;
@@ -26,6 +26,8 @@ pub(super) struct Node {
 /// The hub's members, as one of them sees them.
 pub(super) struct Nodes {
     pub(super) all: BTreeMap<NodeId, Node>,
+    /// The failure domains of the full nodes.
+    pub(super) domains: BTreeMap<NodeId, String>,
     pub(super) has_store: bool,
 }
 
@@ -69,17 +71,31 @@ impl Nodes {
         self.has_store && !case.is_stored
     }
 
+    /// Two copies in one failure domain get a third in another, if a node there can take it.
     pub(super) fn wants_node(&self, case: &CaseRecord) -> bool {
-        !case.is_stored && self.holders(case).filter(|(_, node)| node.keeps_cases()).count() < COPIES
+        !case.is_stored && (self.keeping(case).count() < COPIES || !self.takers(case).is_empty())
     }
 
-    /// The nodes that can take a copy, in the order in which to try them. It varies, so that cases spread.
+    /// The holders whose copies count.
+    fn keeping(&self, case: &CaseRecord) -> impl Iterator<Item = NodeId> {
+        self.holders(case).filter(|(_, node)| node.keeps_cases()).map(|(id, _)| id)
+    }
+
+    /// The nodes whose copy would make the case safer, in the order in which to try them: those in another failure domain first.
+    /// Otherwise it varies, so that cases spread.
     pub(super) fn takers(&self, case: &CaseRecord) -> Vec<NodeId> {
-        let can_take =
-            |(id, node): &(&NodeId, &Node)| node.keeps_cases() && node.is_up() && !case.holders.contains(id);
+        let domain = |id: &NodeId| self.domains.get(id).ok_or(*id);
+        let has_copies = BTreeSet::from_iter(self.keeping(case).map(|id| domain(&id)));
+        let lacks_copies = self.keeping(case).count() < COPIES;
+        let helps =
+            |id: &NodeId| lacks_copies || (has_copies.len() < COPIES && !has_copies.contains(&domain(id)));
+        let can_take = |(id, node): &(&NodeId, &Node)| {
+            node.keeps_cases() && node.is_up() && !case.holders.contains(id) && helps(id)
+        };
         let mut takers: Vec<_> = self.all.iter().filter(can_take).map(|(id, _)| *id).collect();
         let first = case.bytes() % takers.len().max(1) as u64;
         takers.rotate_left(first as usize);
+        takers.sort_by_key(|id| has_copies.contains(&domain(id)));
         takers
     }
 
@@ -134,7 +150,11 @@ mod tests {
                 _ => Presence::Up,
             },
         };
-        Nodes { all: (1..).map(NodeId).zip(letters.chars().map(node)).collect(), has_store: false }
+        Nodes {
+            all: (1..).map(NodeId).zip(letters.chars().map(node)).collect(),
+            domains: BTreeMap::new(),
+            has_store: false,
+        }
     }
 
     fn on(holders: &[u64]) -> CaseRecord {
@@ -158,6 +178,24 @@ mod tests {
             let (nodes, case) = (nodes(letters), on(holders));
             let wanted = nodes.takers(&case).into_iter().filter(|_| nodes.wants_node(&case));
             assert_eq!(Vec::from_iter(wanted.map(|node| node.0)), takers, "{letters}");
+        }
+    }
+
+    #[test]
+    fn a_case_gets_a_copy_in_another_domain() {
+        let takers = |letters, domains: &str, holders: &[u64]| {
+            let domains = (1..).map(NodeId).zip(domains.chars().map(String::from)).collect();
+            let (nodes, case) = (Nodes { domains, ..nodes(letters) }, on(holders));
+            let wanted = nodes.takers(&case).into_iter().filter(|_| nodes.wants_node(&case));
+            Vec::from_iter(wanted.map(|node| node.0))
+        };
+        assert_eq!(takers("uuu", "aab", &[1]), [3, 2]);
+        assert_eq!(takers("uud", "aab", &[1]), [2], "a second copy doesn't wait for that");
+        assert_eq!(takers("uuuu", "aaba", &[1, 2]), [3]);
+        for (letters, domains, holders) in
+            [("uuu", "aab", [1, 3]), ("uuu", "aaa", [1, 2]), ("uud", "aab", [1, 2])]
+        {
+            assert_eq!(takers(letters, domains, &holders), [0; 0], "{letters} in {domains}");
         }
     }
 

@@ -12,17 +12,19 @@ use archive::retention::{Availability, availability};
 use archive::timeline::TimelineContext;
 use archive::timeline::runs::SiteRunIndex;
 use archive::unfinished::UnfinishedSegments;
-use decide::SiteId;
 use decide::control::ControlState;
+use decide::{NodeId, SiteId};
 use serve::OtherNodes;
 use wire::{StreamId, UnixMicros};
 
-use crate::keepers::streams_with_losses;
+use crate::keepers::{Keepers, streams_with_losses};
 
 /// The longest range for which a timeline is computed; for longer ones only segments are counted.
 const TIMELINE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 
 pub(super) struct HeldFootage {
+    pub(super) me: NodeId,
+    pub(super) keepers: Keepers,
     pub(super) archive: ArchiveReader,
     pub(super) tails: Arc<dyn UnfinishedSegments>,
     pub(super) other_nodes: Arc<dyn OtherNodes>,

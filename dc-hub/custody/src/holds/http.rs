@@ -19,10 +19,11 @@ use serve::{ApiError, AuditDetails, ErrorKind, HoldPlacer, OtherNodes, PageQuery
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::{StreamId, UnixMicros};
+use wire::StreamId;
 
 use super::footage::HeldFootage;
-use super::view;
+use super::{survey, view};
+use crate::keepers::Keepers;
 
 /// Number of ranges that are examined at the same time.
 const CONCURRENT_MAX: usize = 2;
@@ -31,18 +32,25 @@ const CAME_LATE: &str = ". Not certain for all of it: its oldest footage was app
 
 pub struct HoldApiState {
     log: ControlLog,
-    footage: HeldFootage,
+    footage: Arc<HeldFootage>,
     looks: Semaphore,
 }
 
 impl HoldApiState {
-    pub fn new(
+    /// Also begins to survey the held footage of this node's sites.
+    pub fn start(
         node: &NodeContext,
+        keepers: Keepers,
         tails: Arc<dyn UnfinishedSegments>,
         other_nodes: Arc<dyn OtherNodes>,
     ) -> Arc<Self> {
         let (log, archive) = (node.log.clone(), node.vault.archive().read_only());
-        let footage = HeldFootage { archive, tails, other_nodes };
+        let footage = Arc::new(HeldFootage { me: node.relay.me(), keepers, archive, tails, other_nodes });
+        node.workers.keep_running(
+            "copies of held footage",
+            (footage.clone(), log.clone()),
+            |(footage, log), worker| Box::pin(survey::run(footage, log, worker)),
+        );
         Arc::new(Self { log, footage, looks: Semaphore::new(CONCURRENT_MAX) })
     }
 }
@@ -70,12 +78,20 @@ async fn list_holds(
     Ok(Json(HoldList { holds: with_losses(&shared, state, holds).await?, next }))
 }
 
-/// Marks the holds whose footage is lost. Timelines are read only where the log knows of a loss.
+/// Marks the holds whose footage has one copy, or is lost. Timelines are read only where the log knows of a loss.
 async fn with_losses(
     shared: &Arc<HoldApiState>,
     state: Arc<ControlState>,
     mut holds: Vec<HoldView>,
 ) -> Result<Vec<HoldView>, ApiError> {
+    let findings = shared.footage.keepers.hold_findings(&state);
+    for hold in &mut holds {
+        if let Some(period) =
+            findings.get(&(hold.site.clone(), HoldId(hold.hold))).and_then(|one| one.single_copy)
+        {
+            view::mark_single_copy(hold, period);
+        }
+    }
     if !holds.iter().any(|hold| view::may_be_lost(&state, hold)) {
         return Ok(holds);
     }
@@ -116,9 +132,13 @@ async fn place_hold(
     Json(mut asked): Json<NewHold>,
 ) -> Result<(Extension<AuditDetails>, Json<PlacedHold>), ApiError> {
     asked.by = caller.acting_as(&asked.by);
-    let (site, range) = (named(&site)?, (asked.from_us, asked.to_us));
-    let (mut placed, streams) = place(&shared, site.clone(), asked).await?;
-    placed.found = survey(&shared, site, streams, range).await?;
+    let site = named(&site)?;
+    let (mut placed, streams, order) = place(&shared, site.clone(), asked).await?;
+    let has_single_copy;
+    (placed.found, has_single_copy) = examine(&shared, site, streams, order).await?;
+    if has_single_copy {
+        placed.message += &format!(". Some of its footage {}", view::SINGLE_COPY);
+    }
     let seconds = placed.found.values().flat_map(|covered| &covered.seconds);
     if seconds.flat_map(BTreeMap::keys).any(|state| *state == cause_name(GapCause::DiskLost)) {
         placed.message += ". Some or all of its footage is lost with a disk or a hub node";
@@ -132,12 +152,12 @@ impl HoldPlacer for HoldApiState {
     }
 }
 
-/// Also returns the streams that the hold covers, of which `found` says nothing yet.
+/// Also returns the streams that the hold covers, of which `found` says nothing yet, and the hold as the log has it.
 async fn place(
     shared: &HoldApiState,
     site: SiteId,
     asked: NewHold,
-) -> Result<(PlacedHold, Vec<StreamId>), ApiError> {
+) -> Result<(PlacedHold, Vec<StreamId>, HoldSpec), ApiError> {
     let state = shared.log.state();
     known(&state, &site)?;
     let streams = streams(&shared.footage, &state, &site, &asked.cameras)?;
@@ -146,14 +166,14 @@ async fn place(
         %site, by = asked.by, reason = asked.reason, dry_run = asked.dry_run,
         "placing a hold to protect footage from deletion"
     );
-    let command = ControlCommand::PlaceHold { site: site.clone(), order };
+    let command = ControlCommand::PlaceHold { site: site.clone(), order: order.clone() };
     let Committed { index: hold, events } = shared.commit(&state, command, asked.dry_run).await?;
     let certain_from_us = view::certain_from(events.iter().find_map(|event| match event {
         ControlEvent::HoldCameLate { certain_from, .. } => Some(certain_from),
         _ => None,
     }));
     let message = message(&site, hold, &asked) + if certain_from_us.is_empty() { "" } else { CAME_LATE };
-    Ok((PlacedHold { hold, site, message, found: BTreeMap::new(), certain_from_us }, streams))
+    Ok((PlacedHold { hold, site, message, found: BTreeMap::new(), certain_from_us }, streams, order))
 }
 
 struct Committed {
@@ -275,21 +295,23 @@ fn streams(
     Ok(recorded.into_iter().filter(wanted).collect())
 }
 
-/// The footage that a hold covers, by stream.
-async fn survey(
+/// The footage that a hold covers, by stream, and whether some of it has only one copy.
+async fn examine(
     shared: &Arc<HoldApiState>,
     site: SiteId,
     streams: Vec<StreamId>,
-    range: (UnixMicros, UnixMicros),
-) -> Result<BTreeMap<String, Covered>, ApiError> {
+    hold: HoldSpec,
+) -> Result<(BTreeMap<String, Covered>, bool), ApiError> {
     let _turn = shared.looks.acquire().await.map_err(ApiError::internal)?;
     let parts = shared.clone();
     let looked = tokio::task::spawn_blocking(move || {
         let covered = streams.iter().map(|stream| {
-            let covered = parts.footage.covered(&site, stream, range)?;
+            let covered = parts.footage.covered(&site, stream, (hold.from, hold.to))?;
             Ok((stream.to_string(), covered))
         });
-        covered.collect::<archive::Result<_>>()
+        let covered = covered.collect::<archive::Result<_>>()?;
+        let single_copy = parts.footage.single_copy(&parts.log.state(), &site, &hold)?;
+        Ok::<_, archive::ArchiveError>((covered, single_copy.is_some()))
     });
     Ok(looked.await.map_err(ApiError::internal)??)
 }

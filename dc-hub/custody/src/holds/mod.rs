@@ -6,9 +6,11 @@
 //!
 //! It must not know how sites are told about holds.
 
+mod copies;
 mod footage;
 mod freshness;
 pub mod http;
+mod survey;
 mod view;
 
 use std::sync::Arc;
@@ -21,7 +23,7 @@ use service::workers::Worker;
 use tokio::sync::watch;
 
 pub use freshness::Freshness;
-pub use view::{counts, encode_metrics, views_by_id};
+pub use view::{at_risk, counts, encode_metrics, views_by_id};
 
 pub const SUSPENDED: &str = "the control log was restored, or went back to a snapshot, and may lack recent holds: check `holdfast hold list`, place missing ones, then run `holdfast resume-deletion`";
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use api::holds::{HoldState, HoldView};
-use api::status::HoldCounts;
+use api::status::{HoldCounts, HoldFinding, SingleCopyPeriod};
 use decide::SiteId;
 use decide::control::expiry::Marks;
 use decide::control::losses::NodeLoss;
@@ -13,6 +13,10 @@ use service::metrics::Encoder;
 use wire::UnixMicros;
 use wire::clock::TrustedTime;
 use wire::expiry::is_in_force;
+
+use crate::keepers::Keepers;
+
+pub(super) const SINGLE_COPY: &str = "is only on the disk of one hub node: make a case of it and download that, or give the hub an object store";
 
 /// Sorts like [`list`].
 pub(super) fn position(view: &HoldView) -> String {
@@ -43,6 +47,7 @@ fn view(name: &SiteId, site: &SiteRecord, id: HoldId, hold: &Hold, now: Option<T
         released_by: hold.released.as_ref().map(|released| released.by.to_string()),
         over: hold.is_in_force() && !is_in_force(order.until, now),
         detail: detail(site, hold, now).to_owned(),
+        single_copy: None,
         certain_from_us: BTreeMap::new(),
     }
 }
@@ -97,6 +102,23 @@ pub(super) fn mark_lost(view: &mut HoldView) {
         "some or all of its footage is lost with a disk or a hub node: see `holdfast gaps`".to_owned();
 }
 
+pub(super) fn mark_single_copy(view: &mut HoldView, period: SingleCopyPeriod) {
+    view.single_copy = Some(period);
+    if view.detail.is_empty() {
+        view.detail = format!("some footage of hold {} {SINGLE_COPY}", view.hold);
+    }
+}
+
+/// The findings that are problems. A hub with one full node has no second place, so nobody could end that of a single copy.
+pub fn at_risk(state: &ControlState, keepers: &Keepers) -> Vec<HoldFinding> {
+    let has_second_place = state.full_voters().count() > 1;
+    let findings = keepers.hold_findings(state).into_values();
+    findings
+        .map(|found| HoldFinding { single_copy: found.single_copy.filter(|_| has_second_place), ..found })
+        .filter(|found| found.is_lost || found.single_copy.is_some())
+        .collect()
+}
+
 /// The holds of some sites, oldest first within a site.
 pub(super) fn list(
     state: &ControlState,
@@ -137,6 +159,7 @@ pub fn counts(state: &ControlState) -> HoldCounts {
         releasing: count(HoldState::Releasing),
         not_confirmed_by: waits.map(SiteId::to_string).collect(),
         deletion_suspended: state.deletion_suspended().then(|| super::SUSPENDED.to_owned()),
+        at_risk: Vec::new(),
     }
 }
 

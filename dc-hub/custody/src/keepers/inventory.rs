@@ -30,14 +30,14 @@ const SENT_TWICE_MAX: u64 = 256;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Inventory {
     /// Those of the site's own recorder.
-    ledgers: Vec<LedgerInventory>,
+    pub(super) ledgers: Vec<LedgerInventory>,
     /// Whether it has other footage, which it is about to forward.
     is_forwarding: bool,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-struct LedgerInventory {
-    ledger: LedgerId,
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct LedgerInventory {
+    pub(super) ledger: LedgerId,
     opened: UnixMicros,
     next: Seq,
     head: [u8; 32],
@@ -54,19 +54,24 @@ pub(super) fn take(keepers: &Keepers, site: SiteId) -> Result<Inventory, String>
     Ok(Inventory::of(keepers.vault.archive(), &site))
 }
 
+impl LedgerInventory {
+    /// `None` unless the site's own recorder has written entries to the ledger.
+    pub(super) fn of(ledger: &LedgerId, record: &LedgerRecord) -> Option<Self> {
+        (record.is_recorded_by_site() && record.next > 0).then(|| Self {
+            ledger: ledger.clone(),
+            opened: record.opened(),
+            next: record.next(),
+            head: record.head().0,
+            held: record.durable().difference(&record.stored()).iter().collect(),
+            stored: record.stored().iter().collect(),
+            deleted: record.gone().difference(&record.acked()).iter().collect(),
+        })
+    }
+}
+
 impl Inventory {
-    fn of(archive: &VaultArchive, site: &SiteId) -> Self {
-        let ledgers = archive.map_site_ledgers(site, |ledger, record| {
-            (record.is_recorded_by_site() && record.next > 0).then(|| LedgerInventory {
-                ledger: ledger.clone(),
-                opened: record.opened(),
-                next: record.next(),
-                head: record.head().0,
-                held: record.durable().difference(&record.stored()).iter().collect(),
-                stored: record.stored().iter().collect(),
-                deleted: record.gone().difference(&record.acked()).iter().collect(),
-            })
-        });
+    pub(super) fn of(archive: &VaultArchive, site: &SiteId) -> Self {
+        let ledgers = archive.map_site_ledgers(site, LedgerInventory::of);
         let to_forward = archive.map_site_ledgers(site, |_, record| {
             (!record.is_recorded_by_site() && record.bytes > 0 && !record.unacked().is_empty()).then_some(())
         });
@@ -187,13 +192,15 @@ impl Keepers {
                 true => self.relay.ask(node, INVENTORY, site).await.ok(),
                 false => Some(Inventory::default()),
             };
-            let Some(inventory) = inventory else { continue };
-            let is_forwarding = inventory.is_forwarding;
+            let is_forwarding = inventory.as_ref().map(|answer| answer.is_forwarding);
+            let last_word = || Some(Inventory { ledgers: self.last_word(node, site)?, is_forwarding: false });
+            let Some(inventory) = inventory.or_else(last_word) else { continue };
             let (archive, name) = (self.vault.archive().clone(), site.clone());
             let noted = tokio::task::spawn_blocking(move || inventory.note(&archive, &name, node)).await;
             match noted.unwrap_or(Err(archive::ArchiveError::Closed)) {
                 Ok(is_outdated) => {
-                    self.forwarding.lock().entry(site.clone()).or_default().insert(node, is_forwarding);
+                    let said = is_forwarding.map(|is_forwarding| (node, is_forwarding));
+                    self.forwarding.lock().entry(site.clone()).or_default().extend(said);
                     if is_outdated {
                         let _ = self.outdated_sessions.send(site.clone()); // it may have no session
                     }
@@ -227,7 +234,7 @@ impl Keepers {
             let is_forwarding = said.unwrap_or_else(|| match self.keeping().has_store() {
                 // The site sends again what it has recorded itself.
                 true => may_have_standby_footage(known, period),
-                false => !self.noted_nodes(site).contains(node),
+                false => may_have_standby_footage(known, period) || !self.noted_nodes(site).contains(node),
             });
             let down = if self.is_down(*node) { ", which is down" } else { "" };
             (is_forwarding || period.until.is_none())

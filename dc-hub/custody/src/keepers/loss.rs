@@ -1,8 +1,11 @@
 //! What is lost for good with a node, as far as the others can know. Pure.
 
+use std::collections::BTreeMap;
+
 use api::control::{LossExtent, LostFootage};
+use api::status::HoldFinding;
 use decide::NodeId;
-use decide::control::{ControlState, FootagePeriod};
+use decide::control::{ControlState, FootagePeriod, HoldId, HoldSpec};
 use wire::{SiteId, UnixMicros};
 
 #[derive(Debug)]
@@ -11,6 +14,8 @@ pub struct Loss {
     pub sites: Vec<LostFootage>,
     /// The store has all that the node has acknowledged to any site.
     pub is_acknowledged_stored: bool,
+    /// The holds that have footage on the node, and of which another copy is known.
+    pub copied_holds: Vec<(SiteId, HoldId)>,
 }
 
 /// `complete_since` says since when a site still has all that it has recorded, `unstored_since` since when the node has footage of
@@ -20,13 +25,28 @@ pub fn lost_with(
     node: NodeId,
     complete_since: impl Fn(&SiteId) -> Option<UnixMicros>,
     unstored_since: impl Fn(&SiteId) -> Option<UnixMicros>,
+    findings: &BTreeMap<(SiteId, HoldId), HoldFinding>,
 ) -> Loss {
+    let mut copied_holds = Vec::new();
     let host = state.host_of_node(node).map(|(host, _)| host);
     let mut is_acknowledged_stored = state.store().is_some();
     let sites = state.sites().iter().filter_map(|(name, site)| {
         let all = || FootagePeriod { from: unstored_since(name).unwrap_or(UnixMicros(0)), until: None };
         let period = site.elsewhere.get(&node).copied().or((site.vault == Some(node)).then(all))?;
         let mut lost = of_site(name, period, (!site.revoked).then(|| complete_since(name)));
+        let held = site.holds.iter().filter(|(_, hold)| {
+            hold.is_in_force()
+                && period.from < hold.order.to
+                && period.until.is_none_or(|until| hold.order.from < until)
+        });
+        for (id, hold) in held {
+            // Keepers count copies only in a hub without a store.
+            let finding = findings.get(&(name.clone(), *id)).filter(|_| state.store().is_none());
+            match may_be_only_copy(&lost, &hold.order, finding.map(|found| found.single_copy.is_some())) {
+                true => lost.holds.push(id.0),
+                false => copied_holds.push((name.clone(), *id)),
+            }
+        }
         if let Some(store) = state.store() {
             // Before that, nodes acknowledged what was on their own disks.
             let is_stored = period.from >= store.since;
@@ -39,7 +59,18 @@ pub fn lost_with(
         }
         Some(lost)
     });
-    Loss { sites: sites.collect(), is_acknowledged_stored }
+    Loss { sites: sites.collect(), is_acknowledged_stored, copied_holds }
+}
+
+/// `has_single_copy` is what the site's keeper has found. That knows more than the period which the site has deleted, but nothing
+/// about a site that isn't heard.
+fn may_be_only_copy(lost: &LostFootage, hold: &HoldSpec, has_single_copy: Option<bool>) -> bool {
+    match lost.extent {
+        LossExtent::Nothing => has_single_copy == Some(true),
+        LossExtent::Period => has_single_copy.unwrap_or(lost.until_us.is_none_or(|until| hold.from < until)),
+        LossExtent::Everything => has_single_copy != Some(false),
+        LossExtent::Unknown => true,
+    }
 }
 
 fn what_the_store_has(unstored: FootagePeriod, has_all_acknowledged: bool) -> String {
@@ -85,6 +116,7 @@ fn of_site(site: &SiteId, period: FootagePeriod, at_site: Option<Option<UnixMicr
         extent,
         from_us,
         until_us: until,
+        holds: Vec::new(),
         message: format!("{site}: {what}"),
     }
 }

@@ -145,6 +145,12 @@ impl Keepers {
             forgotten: None,
         };
         self.disk_reports.lock().insert(site.clone(), report);
+        self.site_disks.lock().insert(site.clone(), Arc::new(disk.clone()));
+    }
+
+    /// What the site had when it last connected to this node. `None` if it hasn't since this node started.
+    pub(crate) fn disk_of(&self, site: &SiteId) -> Option<Arc<DiskContents>> {
+        self.site_disks.lock().get(site).cloned()
     }
 
     fn can_note_losses(&self) -> bool {

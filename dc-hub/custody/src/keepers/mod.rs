@@ -3,9 +3,11 @@
 //! | module | runs on | holds |
 //! |---|---|---|
 //! | `spread` | the leader, or the node that a new site calls | gives sites a keeper |
-//! | `moves` | every node; the leader decides | with an object store: gives the sites of a failed keeper to other nodes |
+//! | `moves` | every node; the leader decides | gives the sites of a failed keeper to other nodes |
 //! | `unstored` | every node | with an object store: how far back each node has footage that the store lacks |
 //! | `inventory` | the keeper | learns what former keepers have, so that the site doesn't send it again |
+//! | `last_words` | every node | without an object store: what the other nodes have, for when one of them is dead |
+//! | `held` | every node | what keepers have found out about held footage |
 //! | `pull` | the keeper | gets one segment from a former keeper, for a site that asks for it |
 //! | `periods` | the other nodes | keeps `SiteRecord::elsewhere` true |
 //! | `tails` | the other nodes | forgets or salvages the segments that were unfinished when a site moved |
@@ -17,7 +19,9 @@
 //! It must not know how footage is forwarded.
 
 mod drain;
+mod held;
 mod inventory;
+mod last_words;
 pub mod loss;
 mod lost;
 mod moves;
@@ -32,6 +36,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::status::HoldFinding;
 use cluster::facts::Facts;
 use cluster::relay::{NodeReach, Relay};
 use cluster::{NodeContext, boot};
@@ -46,6 +51,7 @@ use service::workers::Worker;
 use tokio::sync::broadcast;
 use vault::Vault;
 use wire::SiteId;
+use wire::session::disk_contents::DiskContents;
 
 use crate::cases::Cases;
 use crate::storage::{Keeping, Storage};
@@ -86,6 +92,11 @@ pub struct Keepers {
     oldest: Facts<Arc<lost::Oldest>>,
     /// For the sites kept here: what their last sessions have found.
     disk_reports: Arc<Mutex<BTreeMap<SiteId, DiskReport>>>,
+    /// What sites had on their disks when they last connected to this node.
+    site_disks: Arc<Mutex<BTreeMap<SiteId, Arc<DiskContents>>>>,
+    last_words: Arc<Mutex<last_words::LastWords>>,
+    own_hold_findings: Arc<Mutex<Vec<HoldFinding>>>,
+    hold_findings: Facts<Arc<Vec<HoldFinding>>>,
     /// See [`lost::times_without_entries`].
     unheard_at_start: Arc<BTreeMap<SiteId, ForgottenTime>>,
     /// Held while a silent recorder's segment is salvaged.
@@ -117,6 +128,10 @@ impl Keepers {
             beginnings: Arc::default(),
             oldest: Facts::default(),
             disk_reports: Arc::default(),
+            site_disks: Arc::default(),
+            last_words: Arc::new(Mutex::new(last_words::LastWords::load(vault.archive()))),
+            own_hold_findings: Arc::default(),
+            hold_findings: Facts::default(),
             unheard_at_start: Arc::new(lost::times_without_entries(vault.archive())),
             salvaging: Arc::default(),
         };
@@ -124,6 +139,8 @@ impl Keepers {
         relay
             .answer_blocking(spread::SITES_MAX, storage, |storage, ()| Ok(storage.config().limits.sites_max));
         relay.answer_blocking(inventory::INVENTORY, &keepers, inventory::take);
+        relay.answer_blocking(last_words::CHANGES, &keepers, last_words::changes);
+        relay.answer_blocking(held::HOLD_FINDINGS, &keepers, held::own_findings);
         relay.answer_blocking(tails::COMPLETE, &keepers, tails::which_are_complete);
         relay.answer_blocking(drain::PROGRESS, &keepers, |keepers, ()| Ok(keepers.own_drain_progress()));
         relay.answer_blocking(drain::OWN_CASES, &keepers, drain::own_cases);
@@ -151,6 +168,8 @@ impl Keepers {
         workers.keep_running("oldest footage of other nodes", keepers.clone(), |all, _| {
             Box::pin(lost::run(all))
         });
+        workers
+            .keep_running("held footage at other nodes", keepers.clone(), |all, _| Box::pin(held::run(all)));
         workers.keep_running("lost disks of sites", keepers.clone(), |all, worker| {
             Box::pin(lost::enter_reports(all, worker))
         });
@@ -160,7 +179,12 @@ impl Keepers {
     }
 
     async fn move_sites(&self, worker: &Worker) {
-        self.log.wait_for(|_| self.keeping().has_store()).await;
+        tokio::select! {
+            () = last_words::run(self, worker) => {}
+            () = moves::without_store(self, worker) => return,
+        }
+        // No node could have an index so far.
+        *self.watch.lock() = KeeperWatch::new(boot());
         tokio::join!(moves::watch(self), moves::propose(self, worker), unstored::run(self));
     }
 
@@ -193,6 +217,10 @@ impl Keepers {
 
     pub fn keeping(&self) -> Keeping {
         self.storage.keeping()
+    }
+
+    pub(crate) fn cases(&self) -> &Cases {
+        &self.cases
     }
 
     pub fn is_down(&self, node: NodeId) -> bool {

@@ -1,12 +1,13 @@
-//! Asks every node how it is, and, on the leader, proposes what [`decide::moves`] decides. Only with an object store.
+//! Asks every node how it is, and, on the leader, proposes what [`decide::moves`] decides.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::boot;
 use cluster::facts::keep_asking;
 use cluster::relay::call;
 use decide::NodeId;
-use decide::control::{ControlCommand, MoveReason};
+use decide::control::{ControlCommand, ControlState, LogFormat, MoveReason};
 use decide::moves::{ASK_INTERVAL, IndexState, NodeFitness};
 use service::workers::Worker;
 use wire::UnixMicros;
@@ -41,24 +42,57 @@ pub(super) async fn watch(keepers: &Keepers) {
 }
 
 pub(super) async fn propose(keepers: &Keepers, worker: &Worker) {
-    let mut leadership = keepers.log.leadership();
-    loop {
-        worker.rest(ASK_INTERVAL).await;
-        if leadership.wait_for(|now| now.leader == Some(keepers.me)).await.is_err() {
-            return;
-        }
-        let state = keepers.log.state();
+    while let Some(state) = next_turn(keepers, worker).await {
         let unstored_since = |node, site: &_| keepers.unstored_since(node, site).unwrap_or(UnixMicros(0));
         let command = keepers.watch.lock().poll_move(&state, unstored_since);
-        let Some(ControlCommand::MoveVaults { from, sites, reason }) = command else { continue };
-        let (node, count, why) = (keepers.name_of(from), sites.len(), reason.description());
-        if !keepers.propose(ControlCommand::MoveVaults { from, sites, reason }).await {
-            continue;
+        carry_out(keepers, command).await;
+    }
+}
+
+/// Watches and proposes in a hub without an object store. A single full node has nobody to watch.
+pub(super) async fn without_store(keepers: &Keepers, worker: &Worker) {
+    keepers.log.wait_for(|state| state.full_voters().count() > 1).await;
+    let propose = async {
+        while let Some(state) = next_turn(keepers, worker).await {
+            // A node of an earlier release would have the sites send all their footage again.
+            if state.format() < LogFormat::DOMAINS && !keepers.log.do_all_members_read(LogFormat::DOMAINS) {
+                continue;
+            }
+            let failed = keepers.watch.lock().failed_keeper(&state);
+            let command = match failed {
+                Some((node, reason)) => keepers.moves_off(&state, node, reason).await,
+                None => keepers.watch.lock().poll_return(&state),
+            };
+            carry_out(keepers, command).await;
         }
-        match reason {
-            MoveReason::Balance => tracing::info!(node, "moving a site off a hub node that {why}"),
-            _ => tracing::warn!(node, sites = count, "moving the sites of a hub node that {why}"),
+    };
+    tokio::join!(watch(keepers), propose);
+}
+
+/// Waits until this node leads, and a moment has passed. `None` if the control log has stopped.
+async fn next_turn(keepers: &Keepers, worker: &Worker) -> Option<Arc<ControlState>> {
+    worker.rest(ASK_INTERVAL).await;
+    keepers.log.leadership().wait_for(|now| now.leader == Some(keepers.me)).await.ok()?;
+    Some(keepers.log.state())
+}
+
+async fn carry_out(keepers: &Keepers, command: Option<ControlCommand>) {
+    let Some(command) = command else { return };
+    if !keepers.propose(command.clone()).await {
+        return;
+    }
+    match command {
+        ControlCommand::MoveVaults { from, sites, reason } => {
+            let (node, why) = (keepers.name_of(from), reason.description());
+            match reason {
+                MoveReason::Balance => tracing::info!(node, "moving a site off a hub node that {why}"),
+                _ => tracing::warn!(node, sites = sites.len(), "moving the sites of a hub node that {why}"),
+            }
         }
+        ControlCommand::MoveVault { site, to, .. } => {
+            tracing::info!(%site, node = keepers.name_of(to), "moving a site back to the hub node that kept it");
+        }
+        _ => {}
     }
 }
 
@@ -75,7 +109,7 @@ impl Keepers {
         ranked.max().map(|(.., node)| node)
     }
 
-    /// Whether waiting for its answer would only hold up a site. Never without a store.
+    /// Whether waiting for its answer would only hold up a site.
     pub(super) fn is_failing(&self, node: NodeId) -> bool {
         self.watch.lock().is_failing(node)
     }

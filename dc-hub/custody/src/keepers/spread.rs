@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use cluster::relay::{RelayError, call};
 use decide::NodeId;
-use decide::control::{ControlCommand, ControlState, HostKind, SiteRecord, SiteSpec};
+use decide::control::{ControlCommand, ControlState, HostKind, MoveReason, SiteRecord, SiteSpec, VaultMove};
 use service::workers::Worker;
-use wire::SiteId;
+use wire::{SiteId, UnixMicros};
 
 use super::{ANSWER_TIMEOUT, Keepers, NOT_COMMITTED};
 
@@ -118,7 +118,7 @@ pub(super) async fn run(keepers: &Keepers, worker: &Worker) {
             let (asked, bytes) =
                 match free.take().filter(|(asked, _)| wire::clock::since(*asked) < FREE_BYTES_VALID) {
                     Some(known) => known,
-                    None => (wire::clock::now(), keepers.offers(&state).await),
+                    None => (wire::clock::now(), keepers.offers(state.full_voters().collect()).await),
                 };
             let favourite = if has_called { Some(keepers.me) } else { site.elsewhere.keys().next().copied() };
             let chosen = keepers.choose_keeper(&state, candidates(&state, &bytes), favourite);
@@ -153,10 +153,33 @@ impl Keepers {
         choose_least_loaded(&candidates, favourite)
     }
 
-    async fn offers(&self, state: &ControlState) -> Offers {
+    /// Without an object store: spreads the sites in service of a failed keeper like new ones, the largest first. `None` if no node
+    /// can take them.
+    pub(super) async fn moves_off(
+        &self,
+        state: &ControlState,
+        from: NodeId,
+        reason: MoveReason,
+    ) -> Option<ControlCommand> {
+        let working = state.full_voters().filter(|node| *node != from && self.watch.lock().works(*node));
+        let mut candidates = candidates(state, &self.offers(working.collect()).await);
+        let mut kept = Vec::from_iter(
+            state.sites().iter().filter(|(_, site)| site.vault == Some(from) && !site.revoked),
+        );
+        kept.sort_by_key(|(_, site)| Reverse(site.streams()));
+        let mut sites = BTreeMap::new();
+        for (name, site) in kept {
+            let to = choose(&candidates, None)?;
+            candidates.iter_mut().find(|one| one.node == to)?.streams += site.streams();
+            sites.insert(name.clone(), VaultMove { to, unstored_since: UnixMicros(0) });
+        }
+        Some(ControlCommand::MoveVaults { from, sites, reason })
+    }
+
+    async fn offers(&self, nodes: Vec<NodeId>) -> Offers {
         let (answers, sites_max) = tokio::join!(
-            self.relay.ask_all(state.full_voters().collect(), FREE_BYTES, &()),
-            self.relay.ask_all(state.full_voters().collect(), SITES_MAX, &()),
+            self.relay.ask_all(nodes.clone(), FREE_BYTES, &()),
+            self.relay.ask_all(nodes, SITES_MAX, &()),
         );
         let own = answers.get(&self.me).and_then(|own| own.clone().ok());
         let of_living = |(node, answer)| match answer {

@@ -1,4 +1,4 @@
-//! Moves that the hub makes by itself, which an object store allows.
+//! Moves that the hub makes by itself.
 
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;

@@ -1,10 +1,12 @@
-//! Decides when sites get another keeper. Only for a hub with an object store, where a wrong move costs no footage.
+//! Decides when sites get another keeper. With an object store a wrong move costs nothing, so they move soon. A hub
+//! without one has its rules in `without_store`.
 //!
 //! Every node watches all others, so that a new leader knows at once how long its predecessor has been gone. Only the leader
 //! proposes. A node counts time only while it runs and hears a majority: its own pause or isolation says nothing about others.
 
 #[cfg(test)]
 mod tests;
+mod without_store;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +59,8 @@ struct Watched {
     without_index_for: Duration,
     /// Without a fault of any kind.
     steady_for: Duration,
+    /// The same, whatever it knows of a store.
+    working_for: Duration,
 }
 
 impl Watched {
@@ -116,6 +120,7 @@ impl KeeperWatch {
             watched.silent_for += passed;
             watched.missed_for = counted(watched.missed_for, hears_majority);
             watched.without_index_for = counted(watched.without_index_for, hears_majority);
+            watched.working_for = counted(watched.working_for, watched.works());
             watched.steady_for = counted(watched.steady_for, watched.index() == Some(IndexState::UpToDate));
         }
     }

@@ -8,7 +8,7 @@ use api::control::{DrainProgress, LOSSES_IN_MESSAGE_MAX, LostFootage};
 use api::status::human;
 use custody::keepers::{Keepers, loss};
 use custody::storage::Keeping;
-use decide::control::{ControlCommand, HostSpec, LogFormat, SiteRecord, losses};
+use decide::control::{ControlCommand, HoldId, HostSpec, LogFormat, NodeRecord, SiteRecord, losses};
 use decide::{NodeId, SiteId};
 
 use super::Quorum;
@@ -24,11 +24,30 @@ pub(super) struct NodeLoss {
     pub(super) footage: Vec<LostFootage>,
     periods: BTreeMap<SiteId, losses::NodeLoss>,
     is_acknowledged_stored: bool,
+    copied_holds: Vec<(SiteId, HoldId)>,
     /// The ids of their exports.
     cases: Vec<String>,
     sites_kept: usize,
     voters_left: usize,
     has_successor: bool,
+}
+
+impl NodeLoss {
+    /// Sentences that name the holds with footage on the node, to append to an answer.
+    pub(super) fn about_holds(&self) -> String {
+        let at_risk =
+            self.footage.iter().flat_map(|lost| lost.holds.iter().map(|id| (lost.site.as_str(), *id)));
+        let copied = self.copied_holds.iter().map(|(site, id)| (site.as_str(), id.0));
+        let sentence = |start: &str, holds: Vec<(&str, u64)>| {
+            let named =
+                holds.iter().take(LOSSES_IN_MESSAGE_MAX).map(|(site, id)| format!("hold {id} of {site}"));
+            let more = holds.len().checked_sub(LOSSES_IN_MESSAGE_MAX).filter(|more| *more > 0);
+            let list = Vec::from_iter(named.chain(more.map(|more| format!("and {more} more")))).join(", ");
+            if list.is_empty() { list } else { format!(". {start} {list}") }
+        };
+        sentence("It may have the only copy of footage under", at_risk.collect())
+            + &sentence("Another copy is known of its footage under", copied.collect())
+    }
 }
 
 impl Quorum {
@@ -70,10 +89,10 @@ impl Quorum {
         let former = keepers.name_of(from);
         let older = match keepers.is_down(from) {
             _ if keepers.keeping().has_store() => "what is in the store is not sent again".to_owned(),
-            true => format!(
+            true if !keepers.has_last_word_of(from) => format!(
                 "{former} is down and can't say what it has, so the site sends again all that it still has"
             ),
-            false => format!("its older footage stays on {former}, and is not sent again"),
+            _ => format!("its older footage stays on {former}, and is not sent again"),
         };
         Ok((command, format!("{site} uploads to {name} from now on; {older}")))
     }
@@ -103,7 +122,9 @@ impl Quorum {
     ) -> Result<(String, DrainProgress), String> {
         let (keepers, state) = (self.keepers()?, self.log().state());
         let name = keepers.name_of(node);
-        if state.host_of_node(node).is_none() {
+        if state.host_of_node(node).is_none()
+            || !state.nodes().get(&node).is_some_and(NodeRecord::can_store_footage)
+        {
             return Err(format!("{name} stores no footage: there is nothing to drain"));
         }
         // A node of an earlier release would end the drain, and takes no copies.
@@ -174,11 +195,14 @@ impl Quorum {
     pub(super) fn loss_of(&self, node: NodeId) -> NodeLoss {
         let state = self.log().state();
         let unstored_since = |site: &SiteId| self.keepers.as_ref()?.unstored_since(node, site);
-        let lost = loss::lost_with(&state, node, |site| self.sites.complete_since(site), unstored_since);
+        let findings = self.keepers().map(|keepers| keepers.hold_findings(&state)).unwrap_or_default();
+        let lost =
+            loss::lost_with(&state, node, |site| self.sites.complete_since(site), unstored_since, &findings);
         NodeLoss {
             footage: lost.sites,
             periods: self.keepers().map(|keepers| keepers.periods_lost_with(node)).unwrap_or_default(),
             is_acknowledged_stored: lost.is_acknowledged_stored,
+            copied_holds: lost.copied_holds,
             cases: self.keepers().map(|keepers| keepers.cases_only_on(node)).unwrap_or_default(),
             sites_kept: state
                 .sites()
@@ -221,6 +245,7 @@ impl Quorum {
                 ". No other node that is up has a copy of {cases}, the first of which is export {first}"
             );
         }
+        says += &loss.about_holds();
         if loss.is_acknowledged_stored {
             says += match loss.cases.is_empty() {
                 true => ". Nothing that was acknowledged is lost: it is in the store",

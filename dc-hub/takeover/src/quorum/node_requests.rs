@@ -72,7 +72,9 @@ impl Quorum {
                 // Two living voters are no worse than three of which one is lost.
                 let two = if lost { TwoVoterPolicy::Accept } else { two };
                 if !lost {
-                    check_unused(&self.log().state(), self.keeping(), node, &name)?;
+                    check_unused(&self.log().state(), self.keeping(), node, &name).map_err(|why| {
+                        NodeRejection::Impossible(format!("{why}{}", self.loss_of(node).about_holds()))
+                    })?;
                     self.check_cases_stay(node, &name).await.map_err(NodeRejection::Impossible)?;
                 }
                 // A dry run also tells what the loss of a working node would mean.
@@ -159,7 +161,7 @@ impl Quorum {
             self.check_cases_stay(node, name).await.map_err(NodeRejection::Impossible)?;
         }
         if !revoked {
-            // A witness is not registered as a host.
+            // A witness is registered as a host only if it names its failure domain.
             let kind = HostKind::Node(node);
             let spec = HostSpec {
                 kind,

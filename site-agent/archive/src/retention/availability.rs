@@ -35,11 +35,10 @@ pub fn availability(
 ) -> Result<Availability> {
     // An entry about a deletion doesn't begin later than the deleted footage, but may be in an earlier
     // piece.
-    let (mut found, mut freed) = (Availability::default(), Freed::new());
+    let mut found = Availability::default();
     // The range may end in the future.
     let to = to.min(wire::clock::wall() + AHEAD);
-    let pruned = archive.pruned_deletions(site, stream, from..to)?;
-    freed.extend(pruned.iter().filter_map(|(writer, gone)| freed_at_site(archive, writer, gone)));
+    let mut freed = freed_and_pruned(archive, (site, stream), (from, to))?;
     for (origin, extent) in archive.extents((site, stream), (from, to))? {
         if extent.pruned && origin.kind() != OriginKind::Partner {
             let Amount { segments, bytes } = extent.amount_within(from, to);
@@ -48,10 +47,7 @@ pub fn availability(
         }
     }
     archive.query_in_chunks((site, stream), (from, to), |piece| {
-        freed.extend(piece.iter().filter_map(|one| match one.entry.kind()? {
-            Kind::Tombstone(gone) => freed_at_site(archive, &one.ledger, gone),
-            _ => None,
-        }));
+        note_freed(archive, &piece, &mut freed);
         let is_copy = |one: &&StoredEntry| one.ledger.origin.kind() == OriginKind::Partner && !one.held;
         let others = piece.iter().filter(|one| !is_copy(one));
         others.clone().for_each(|one| take(archive, one, &freed, losses, &mut found));
@@ -75,6 +71,34 @@ pub fn availability(
     Ok(found)
 }
 
+/// Where a segment is, according to the entries.
+#[derive(Clone, Copy, Debug)]
+pub struct Whereabouts {
+    /// In the vault, or on another machine of the hub.
+    pub at_hub: bool,
+    pub at_site: bool,
+}
+
+/// Visits each segment of a stream within the range, with its times in microseconds.
+pub fn locate_segments(
+    archive: &ArchiveReader,
+    stream: (&SiteId, &StreamId),
+    (from, to): (UnixMicros, UnixMicros),
+    losses: &Losses,
+    mut visit: impl FnMut(&StoredEntry, std::ops::Range<u64>, Whereabouts),
+) -> Result<()> {
+    let to = to.min(wire::clock::wall() + AHEAD);
+    let mut freed = freed_and_pruned(archive, stream, (from, to))?;
+    archive.query_in_chunks(stream, (from, to), |piece| {
+        note_freed(archive, &piece, &mut freed);
+        for one in piece.iter().filter(|one| one.entry.segment().is_some()) {
+            if let Some(found) = whereabouts(archive, one, &freed, losses) {
+                visit(one, micros(one), found);
+            }
+        }
+    })
+}
+
 fn micros(one: &StoredEntry) -> std::ops::Range<u64> {
     one.start.0.max(0).unsigned_abs()..one.end.0.max(0).unsigned_abs()
 }
@@ -87,13 +111,7 @@ fn take(
     found: &mut Availability,
 ) {
     let Some(segment) = one.entry.segment() else { return };
-    let Some(record) = archive.ledger(&one.ledger) else { return };
-    let is_freed = freed.iter().any(|(of, seqs)| *of == one.ledger && seqs.contains(one.seq.0));
-    let is_lost = losses.runs.contains(&one.ledger.origin);
-    let to_come = !is_gone(&record, one.seq);
-    let at_site = record.is_recorded_by_site() && !is_freed && !is_lost && (one.held || to_come);
-    // Footage recorded by another hub machine counts as being at the hub.
-    let at_hub = one.held || (!record.host.is_empty() && to_come) || record.elsewhere().contains(one.seq.0);
+    let Some(Whereabouts { at_hub, at_site }) = whereabouts(archive, one, freed, losses) else { return };
     if at_hub {
         found.at_hub += segment.bytes;
     }
@@ -105,6 +123,22 @@ fn take(
     }
 }
 
+fn whereabouts(
+    archive: &ArchiveReader,
+    one: &StoredEntry,
+    freed: &Freed,
+    losses: &Losses,
+) -> Option<Whereabouts> {
+    let record = archive.ledger(&one.ledger)?;
+    let is_freed = freed.iter().any(|(of, seqs)| *of == one.ledger && seqs.contains(one.seq.0));
+    let is_lost = losses.runs.contains(&one.ledger.origin);
+    let to_come = !is_gone(&record, one.seq);
+    let at_site = record.is_recorded_by_site() && !is_freed && !is_lost && (one.held || to_come);
+    // Footage recorded by another hub machine counts as being at the hub.
+    let at_hub = one.held || (!record.host.is_empty() && to_come) || record.elsewhere().contains(one.seq.0);
+    Some(Whereabouts { at_hub, at_site })
+}
+
 /// Neither here nor expected to arrive.
 fn is_gone(record: &LedgerRecord, seq: Seq) -> bool {
     record.gone().contains(seq.0)
@@ -113,6 +147,23 @@ fn is_gone(record: &LedgerRecord, seq: Seq) -> bool {
 /// What the site reports as deleted. The ranges come from the site and may be wrong, so they are only used
 /// as ranges.
 type Freed = Vec<(LedgerId, RangeSet)>;
+
+/// What the site has deleted according to entries that are pruned.
+fn freed_and_pruned(
+    archive: &ArchiveReader,
+    (site, stream): (&SiteId, &StreamId),
+    (from, to): (UnixMicros, UnixMicros),
+) -> Result<Freed> {
+    let pruned = archive.pruned_deletions(site, stream, from..to)?;
+    Ok(pruned.iter().filter_map(|(writer, gone)| freed_at_site(archive, writer, gone)).collect())
+}
+
+fn note_freed(archive: &ArchiveReader, entries: &[StoredEntry], freed: &mut Freed) {
+    freed.extend(entries.iter().filter_map(|one| match one.entry.kind()? {
+        Kind::Tombstone(gone) => freed_at_site(archive, &one.ledger, gone),
+        _ => None,
+    }));
+}
 
 fn freed_at_site(
     archive: &ArchiveReader,

@@ -54,7 +54,7 @@ use crate::store::{
     TOMBSTONE_SPAN_MAX,
 };
 
-pub use availability::{Availability, availability};
+pub use availability::{Availability, Whereabouts, availability, locate_segments};
 pub use daily::Daily;
 pub use destination::{TombstoneDestination, record_as_lost};
 pub use emergency_deletions::allows_emergency_deletion;

@@ -28,6 +28,11 @@ impl Daemon {
         self.change(|text| text.lines().map(changed).collect())
     }
 
+    /// Sets `standby.domain` in a node's configuration, which names none so far.
+    pub fn set_domain(&self, domain: &str) -> anyhow::Result<()> {
+        self.change(|text| text.replace("#domain = \"dc-1\"", &format!("domain = \"{domain}\"")))
+    }
+
     /// `control.node` in a node's configuration.
     pub fn node_id(&self) -> anyhow::Result<u64> {
         let text = std::fs::read_to_string(&self.config).context("read the configuration")?;

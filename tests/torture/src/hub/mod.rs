@@ -63,6 +63,7 @@ fn play(cluster: &Cluster, faults: u8, findings: &Findings) -> anyhow::Result<()
         outage::check(&stage, &fault, &before, findings)?;
         findings.begin(&format!("all nodes are up, after {}", fault.describe(&stage)));
         fault.heal(&stage)?;
+        stage.return_sites()?;
         stage.await_well()?;
     }
     if faults != 1 {

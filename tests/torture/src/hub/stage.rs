@@ -8,7 +8,7 @@ use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{CAMERA, Cluster};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
-use testbed::rig::{Daemon, wait_until};
+use testbed::rig::{Daemon, eventually, wait_until};
 use wire::UnixMicros;
 use wire::clock::wall;
 
@@ -160,6 +160,22 @@ impl<'a> Stage<'a> {
             Ok(self.export["state"] != "waiting" && self.export["state"] != "running")
         })?;
         ensure!(self.export["state"] == "done", "{}: the export job failed: {}", node.name, self.export);
+        Ok(())
+    }
+
+    /// Sites leave a keeper that is away for long, and the hub would take ten minutes to move them back.
+    pub(super) fn return_sites(&self) -> anyhow::Result<()> {
+        for (site, keeper) in self.sites.iter().zip(&self.keepers) {
+            let move_back = format!("vault move {} --to {}", site.name, self.hubs[*keeper].name);
+            // The node that was away may not know yet that the site has left.
+            for node in &self.hubs {
+                eventually("the site is with its keeper", PATIENCE, || {
+                    let answer = node.holdfast_of(None, &move_back)?;
+                    ensure!(answer.succeeded || answer.json.to_string().contains("already"), "{answer:?}");
+                    Ok(())
+                })?;
+            }
+        }
         Ok(())
     }
 

@@ -20,6 +20,9 @@ pub struct LostFootage {
     /// Null if it is unknown.
     #[schema(value_type = Option<i64>)]
     pub until_us: Option<UnixMicros>,
+    /// The holds of which the node may have the only copy.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<u64>,
     /// Also says what becomes of footage that standbys recorded on the node.
     pub message: String,
 }

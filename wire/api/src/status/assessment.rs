@@ -402,6 +402,21 @@ impl ProblemKind {
                 "The hub deletes their footage at another age than its default says.",
                 "Run `holdfast retention set --default --days DAYS` with the number that you want.",
             ),
+            Self::DomainHasMajority => (
+                Warning,
+                "If that domain is lost, no standby can take over and nothing can be changed.",
+                "Spread the voters so that each domain has fewer than half of them. Two datacenters need a witness in a third place.",
+            ),
+            Self::HoldSingleCopy => (
+                Warning,
+                "The held footage is lost if that node's disk is.",
+                "Make a case of that time, which the hub keeps on two nodes, or give the hub an object store.",
+            ),
+            Self::HoldLost => (
+                Critical,
+                "That footage can't be played or exported. The hold still keeps the rest.",
+                "Bring back the site or its disk if you can. Otherwise hold what is left anew, and release this hold.",
+            ),
             Self::CaseSingleCopy => (
                 Warning,
                 "The case and its links are lost if one node's disk is.",

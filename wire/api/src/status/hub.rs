@@ -151,6 +151,29 @@ pub struct HoldCounts {
     pub not_confirmed_by: Vec<String>,
     /// Why nothing is deleted.
     pub deletion_suspended: Option<String>,
+    /// The holds whose footage is lost, or has only one copy although the hub has a place for a second.
+    #[serde(default)]
+    pub at_risk: Vec<HoldFinding>,
+}
+
+/// What a site's keeper has found out about the footage of a hold.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HoldFinding {
+    pub site: String,
+    pub hold: u64,
+    /// Some or all of it is lost with a disk or a hub node.
+    pub is_lost: bool,
+    /// Null unless the only known copy of some of it is on the disk of one hub node.
+    pub single_copy: Option<SingleCopyPeriod>,
+}
+
+/// The period from the first to the last held footage that has only one copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SingleCopyPeriod {
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]

@@ -112,6 +112,9 @@ pub enum ProblemKind {
     NoApprover,
     ApprovalWaits,
     WatchTokenUnlimited,
+    DomainHasMajority,
+    HoldSingleCopy,
+    HoldLost,
     #[serde(other)]
     Other,
 }

@@ -96,6 +96,9 @@ impl ProblemKind {
             | Self::ApprovalWaits
             | Self::WatchTokenUnlimited
             | Self::RestoreNotReviewed
+            | Self::DomainHasMajority
+            | Self::HoldSingleCopy
+            | Self::HoldLost
             | Self::CaseSingleCopy
             | Self::CaseMissing => Origin::Hub,
 

@@ -8,6 +8,8 @@ mod clocks;
 mod daemon;
 mod deletions;
 mod detectors;
+mod domains;
+mod holds;
 mod modules;
 mod nodes;
 mod pairs;
@@ -57,6 +59,8 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     problems.extend(deletions::all(hub, now));
     problems.extend(approvals::all(hub));
     problems.extend(cases::all(&hub.nodes));
+    problems.extend(domains::all(&hub.nodes));
+    problems.extend(hub.holds.iter().flat_map(|holds| &holds.at_risk).flat_map(holds::of_finding));
     problems.extend(protection(hub, now));
     problems.extend(hub.limits.iter().filter_map(super::LimitUse::problem));
     problems.extend(detectors::at_hub(hub));
