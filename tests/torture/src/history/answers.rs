@@ -43,10 +43,12 @@ fn origin_of(span: &Value) -> &str {
     span["origin"].as_str().unwrap_or_default()
 }
 
-/// Neither a problem of the past nor a busy node tells that a fault lasts.
+/// Neither a problem of the past, nor one of a hold, nor a busy node tells that a fault lasts.
 fn tells_of_a_fault(problems: &Value) -> bool {
     let mut kinds = list(&problems["problems"]).iter().filter_map(|problem| problem["kind"].as_str());
-    kinds.any(|kind| !LASTING_PROBLEMS.contains(&kind) && kind != "node_overloaded")
+    kinds.any(|kind| {
+        !LASTING_PROBLEMS.contains(&kind) && kind != "node_overloaded" && !kind.starts_with("hold_")
+    })
 }
 
 /// Its body if it is a success. Any refusal other than "unavailable" breaks `rule`.

@@ -106,6 +106,7 @@ impl<N: Lines> Player<N> {
         let is_excused = |problem: &&Value| {
             LASTING_PROBLEMS.iter().any(|kind| problem["kind"] == *kind)
                 || is_given_up(problem)
+                || self.is_hold_rightly_at_risk(problem)
                 || is_left_behind(problem)
                 || gone.iter().any(|site| problem["message"].as_str().is_some_and(|text| text.contains(site)))
         };

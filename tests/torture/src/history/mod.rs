@@ -3,6 +3,7 @@
 mod access;
 mod answers;
 mod disks;
+mod domains;
 mod ending;
 mod frames;
 mod holds;
@@ -52,6 +53,9 @@ pub struct Args {
     /// Change settings at every level, among joins, removals, new recorders and cancellations, with no fault but one dead node
     #[arg(long, conflicts_with_all = ["replay", "release", "plant"])]
     settings: bool,
+    /// The hub has three failure domains. One is lost together with a recorder, and later one is switched off for a while
+    #[arg(long, conflicts_with_all = ["replay", "release", "plant", "settings"])]
+    domains: bool,
     /// Play a history in which this goes wrong behind the model's back; the test is then expected to fail
     #[arg(long, conflicts_with = "replay")]
     plant: Option<Plant>,
@@ -81,6 +85,7 @@ pub fn run(args: &Args, seed: u64, encrypt: bool) -> anyhow::Result<Outcome> {
         }
         (None, Some(plant)) => History::planted(plant),
         (None, None) if args.settings => History::of_settings(seed, args.seconds),
+        (None, None) if args.domains => History::random(seed, args.seconds).with_domains(seed, args.seconds),
         (None, None) if args.release.is_some() => {
             History::random(seed, args.seconds).with_updates(seed, args.seconds)
         }

@@ -113,6 +113,8 @@ pub(super) enum Rule {
     FalseAlarm,
     /// A site's installer gets bytes that nobody has sent to it.
     WrongPackage,
+    /// The loss of a failure domain has other consequences than the plan has said.
+    NotAsPlanned,
     /// Something stays wrong after the faults have ended.
     NeverWell,
 }

@@ -28,6 +28,7 @@ impl<N: Lines> Player<N> {
             (_, None) => return Ok(()),
             (Operation::NewDisk { node }, _) => self.give_new_disk(node)?,
             (Operation::Replace { node }, _) => self.replace(node)?,
+            (Operation::LoseDomain { domain, site }, _) => self.lose_domain(domain, site)?,
             (Operation::Rebuild, _) => self.rebuild()?,
             (Operation::Restore { node }, _) => self.restore(node)?,
             (Operation::Update(machine), _) => self.update(machine)?,
@@ -146,6 +147,7 @@ impl<N: Lines> Player<N> {
             }
             Operation::NewDisk { .. }
             | Operation::Replace { .. }
+            | Operation::LoseDomain { .. }
             | Operation::Rebuild
             | Operation::Update(_)
             | Operation::Reboot(_)

@@ -223,6 +223,11 @@ pub(super) enum Operation {
     Replace {
         node: usize,
     },
+    /// The nodes of a failure domain are lost like that, and the site's recorder is killed in the same moment.
+    LoseDomain {
+        domain: usize,
+        site: usize,
+    },
     /// All nodes are lost, and one is made anew from the store.
     Rebuild,
     /// Its machine is gone for good, and is revoked.

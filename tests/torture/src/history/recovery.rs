@@ -28,7 +28,7 @@ fn left_out(why: &str) -> Done {
 
 impl<N: Lines> Player<N> {
     /// The losses that `docs/guide/hub-recovery.md` allows.
-    fn allow_loss_of_a_disk(&mut self, node: usize) {
+    pub(super) fn allow_loss_of_a_disk(&mut self, node: usize) {
         self.past.note_trouble(Machine::Node(node));
         let (stage, now) = (&self.stage, now());
         let is_second = self.disk_lost.replace(now).is_some_and(|earlier| now - earlier < 2 * COPIED_WITHIN);

@@ -156,6 +156,9 @@ impl<N: Lines> Stage<N> {
             dir,
         };
         stage.configure()?;
+        for (node, hub) in stage.hubs.iter().enumerate().filter(|_| history.has_domains()) {
+            hub.set_domain(&super::domains::name_of(layout.domain_of(node)))?;
+        }
         for step in &history.steps {
             match step.what {
                 What::Break { fault: Fault::WrongClock { node, .. }, .. } => {
