@@ -44,6 +44,7 @@ pub use acme::AcmeConfig;
 pub use address_map::{AddressRule, CameraAddressPolicy};
 pub use control::ControlLogConfig;
 pub use drill::ScheduledDrill;
+pub use machine::usable_memory_bytes;
 pub use openid::{GroupRoles, OpenIdConfig, UserClaim};
 pub use policy::StandbyPolicy;
 pub use service::config::{ConfigProblem, report};

@@ -6,6 +6,7 @@ use std::time::Duration;
 use archive::{Listed, VaultArchive, VaultChange};
 use futures::{StreamExt, stream};
 use service::failpoint;
+use tokio::sync::{SemaphorePermit, mpsc};
 use wire::{SiteId, UnixMicros};
 
 use crate::error::StoreError;
@@ -19,6 +20,7 @@ const COMPLETE_EVERY: Duration = Duration::from_secs(24 * 3600);
 const COMPLETE_WHILE_WAITING_EVERY: Duration = Duration::from_secs(600);
 /// How often the archive notes how far the listings are. After a restart they begin there.
 const NOTE_EVERY: Duration = Duration::from_secs(600);
+/// For a site that is loaded already.
 const FETCHED_AT_ONCE: usize = 4;
 /// Trying waiting objects again ends after so many that still have to wait, except for the first of each later day.
 const WAITING_TRIED_MAX: usize = 16;
@@ -42,6 +44,7 @@ impl Store {
     pub async fn follow_site(&self, site: &SiteId, listing: Listing) -> Result<Followed, StoreError> {
         let state = self.site(site);
         let _alone = state.listing.lock().await;
+        let turn = self.turn_to_load(site).await?;
         let (now, noted) = (wire::clock::wall(), self.archive().listed(site)?);
         let before = state.following.lock().listed.or(noted);
         let every = if self.followed(site) == Followed::default() {
@@ -63,12 +66,8 @@ impl Store {
             self.open_summary(site).await?;
         }
         let names = self.list_new(site, recent.map(|before| UnixMicros(before.recent_us).min(now))).await?;
-        let mut fetched = stream::iter(names)
-            .map(|name| async move { (self.read_index_object(&name).await, name) })
-            .buffered(FETCHED_AT_ONCE);
-        while let Some((object, name)) = fetched.next().await {
-            self.take(site, &name, object).await?;
-        }
+        self.take_all(site, names, turn.as_ref().map_or(FETCHED_AT_ONCE, SemaphorePermit::num_permits))
+            .await?;
         self.retry_waiting(site).await?;
         self.conclude_summary(site).await?;
         let listed =
@@ -88,6 +87,37 @@ impl Store {
             following.keys_tried = keys;
         }
         Ok(followed)
+    }
+
+    /// Waits until this node may read a site's whole index. One that was read before, or has no objects, needs no turn.
+    async fn turn_to_load(&self, site: &SiteId) -> Result<Option<SemaphorePermit<'_>>, StoreError> {
+        if self.indexed_at(site).is_some()
+            || self.bucket().folders(&self.index_prefix(site)).await?.is_empty()
+        {
+            return Ok(None);
+        }
+        Ok(self.0.loading.turn().await)
+    }
+
+    /// Applies the objects in their order, and fetches the next ones meanwhile.
+    async fn take_all(&self, site: &SiteId, names: Vec<String>, at_once: usize) -> Result<(), StoreError> {
+        let (queue, mut fetched) = mpsc::channel(1);
+        let fetch = async move {
+            let mut objects = stream::iter(names)
+                .map(|name| async move { (self.read_index_object(&name).await, name) })
+                .buffered(at_once);
+            while let Some(object) = objects.next().await {
+                let _ = queue.send(object).await; // `apply` ends early only with an error, which ends this too
+            }
+            Ok(())
+        };
+        let apply = async {
+            while let Some((object, name)) = fetched.recv().await {
+                self.take(site, &name, object).await?;
+            }
+            Ok(())
+        };
+        futures::future::try_join(fetch, apply).await.map(drop)
     }
 
     /// Applies an object that its uploader has announced.

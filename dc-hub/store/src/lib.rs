@@ -3,8 +3,10 @@
 mod bucket;
 mod error;
 mod follow;
+mod index_encoding;
 pub mod key_object;
 mod keys;
+mod loading;
 mod location;
 mod locks;
 mod name_times;
@@ -21,12 +23,14 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod upload;
+mod upload_window;
 
 pub use bucket::{
     Backend, Bucket, Histories, History, Listed, MARKER, PROBES, RequestCounts, Undone, Version, patiently,
 };
 pub use error::StoreError;
 pub use follow::{Followed, Listing};
+pub use index_encoding::IndexEncoding;
 pub use keys::{HubKey, Keyring};
 pub use location::{Location, LocationError};
 pub use locks::LockSettings;

@@ -40,8 +40,7 @@ pub struct IndexObject {
 
 impl IndexObject {
     pub fn open(keyring: &Keyring, name: &str, object: &[u8]) -> Result<Self, StoreError> {
-        let plain = Bytes::from(keyring.open_object(name, object)?);
-        Self::decode(plain)
+        Self::from_content(keyring.open_object(name, object)?)
             .map_err(|error| StoreError::Damaged(format!("{name} is no index object: {error}")))
     }
 }

@@ -12,10 +12,32 @@ pub const PACK_BYTES_MAX: u64 = 64 << 20;
 const ENTRY_BYTES_MAX: usize = 4 << 20;
 const LEDGERS_MAX: usize = 1024;
 const FOOTAGE_BYTES_MAX: u64 = 1 << 30;
-/// The part of that for footage which no site waits for, so that the next round with new footage comes soon.
-const OLD_FOOTAGE_BYTES_MAX: u64 = 128 << 20;
+/// Footage that no site waits for gets this part of a round even on a busy node.
+const OLD_FOOTAGE_BYTES_MIN: u64 = 128 << 20;
 /// The newest so many entries of a ledger are looked at: an hour of segments.
 const WINDOW: u64 = 360;
+
+/// The bytes of footage that one round takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FootageLimits {
+    all: u64,
+    /// Beyond it, a round takes no footage that no site waits for.
+    old: u64,
+}
+
+impl FootageLimits {
+    /// A round fills the node's upload window a whole number of times, since its index object waits for the last pack. Old footage takes
+    /// only the room that is free, so that the next round with new footage comes soon.
+    pub(crate) fn new(window: u64, free: u64) -> Self {
+        let all = FOOTAGE_BYTES_MAX - FOOTAGE_BYTES_MAX % window.clamp(1, FOOTAGE_BYTES_MAX);
+        Self { all, old: free.max(OLD_FOOTAGE_BYTES_MIN).min(all) }
+    }
+
+    /// The first pack always fits.
+    fn admit(self, taken: u64, pack: u64, is_old: bool) -> bool {
+        taken == 0 || taken + pack <= if is_old { self.old } else { self.all }
+    }
+}
 
 #[derive(Default)]
 pub(crate) struct Round {
@@ -36,6 +58,7 @@ pub(crate) fn plan(
     site: &SiteId,
     me: &str,
     uploaded: &BTreeMap<LedgerId, RangeSet>,
+    limits: FootageLimits,
     is_pruning_allowed: bool,
 ) -> Result<Round> {
     let mut ledgers = archive.map_site_ledgers(site, |ledger, record| {
@@ -80,8 +103,9 @@ pub(crate) fn plan(
     }
     candidates.sort_by_key(|(is_old, rank, ..)| (*is_old, *rank));
     let mut taken = 0;
+    let mut is_full = false;
     for (is_old, _, ledger, pack) in candidates {
-        let is_full = taken >= if is_old { OLD_FOOTAGE_BYTES_MAX } else { FOOTAGE_BYTES_MAX };
+        is_full |= !limits.admit(taken, bytes_of(&pack), is_old);
         if is_full || is_old && is_behind {
             round.has_more = true;
             // The entries before it go with their own packs.
@@ -122,6 +146,21 @@ mod tests {
     use wire::{SegmentNumber, Seq, UnixMicros};
 
     use super::*;
+
+    #[test]
+    fn a_round_fills_whole_windows_and_old_footage_takes_only_free_room() {
+        let packs = |window_mib: u64, free_mib: u64| {
+            let limits = FootageLimits::new(window_mib << 20, free_mib << 20);
+            let pack = 60_000_000;
+            [false, true]
+                .map(|is_old| (0..).take_while(|count| limits.admit(count * pack, pack, is_old)).count())
+        };
+        assert_eq!(packs(128, 128), [17, 2]);
+        assert_eq!(packs(768, 768), [13, 13]);
+        assert_eq!(packs(2048, 2048), [17, 17]);
+        assert_eq!(packs(2048, 0), [17, 2]);
+        assert!(FootageLimits::new(128 << 20, 0).admit(0, 2 << 30, true));
+    }
 
     #[test]
     fn packs_are_limited_in_size_and_time_and_the_newest_comes_first() {

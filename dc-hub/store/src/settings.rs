@@ -8,16 +8,19 @@ use api::status::LockMode;
 use parking_lot::RwLock;
 use serde::Deserialize;
 use service::config::check::Validator;
-use service::config::values::{Flag, Number, Text};
+use service::config::values::{Flag, Integer, Number, Text};
 use service::config::{loader, proxy};
 use url::{Host, Url};
 use wire::transport::Proxy;
 
 use crate::location::Location;
 use crate::locks::LockSettings;
+use crate::upload_window::{UPLOAD_MEMORY_MIN, default_upload_memory};
 
 const UPLOAD_EVERY: Duration = Duration::from_secs(120);
 const EXPIRE_EVERY: Duration = Duration::from_secs(600);
+/// Beyond the upper end, the number of packs is the limit anyway.
+const UPLOAD_MEMORY_MB: std::ops::RangeInclusive<u64> = UPLOAD_MEMORY_MIN >> 20..=4096;
 const REGION: &str = "us-east-1";
 /// From nine seconds, for tests. A lock can't be taken back, so a slip of the hand mustn't set one of decades.
 const LOCK_DAYS: std::ops::RangeInclusive<f64> = 0.0001..=365.0;
@@ -37,6 +40,8 @@ pub struct StoreSettings {
     /// For a directory, nothing in it is set.
     pub(crate) s3: S3Settings,
     pub upload_every: Duration,
+    /// `None`: it follows from the machine's memory.
+    upload_memory_bytes: Option<u64>,
     /// How much stored footage stays on this node's disks. `None`: as much as fits.
     pub cache_bytes_max: Option<u64>,
     /// Room that is kept for standbys while the store takes nothing. `None`: it follows from their capacity.
@@ -111,11 +116,17 @@ impl StoreSettings {
             url: Location::Directory(dir.to_owned()),
             s3: S3Settings::default(),
             upload_every: UPLOAD_EVERY,
+            upload_memory_bytes: None,
             cache_bytes_max: None,
             standby_room_bytes: None,
             expire_every: EXPIRE_EVERY,
             lock: None,
         }
+    }
+
+    /// Returns the memory for packs on their way to the store, at a node that may use so much in all.
+    pub fn upload_memory(&self, machine_bytes: u64) -> u64 {
+        self.upload_memory_bytes.unwrap_or_else(|| default_upload_memory(machine_bytes))
     }
 
     /// Makes these settings, and every bucket that was opened with them, use the access key and the proxy's login of `new`,
@@ -146,6 +157,7 @@ pub struct StoreSection {
     path_style: Option<Flag>,
     proxy: Option<Text>,
     upload_every_s: Option<Number>,
+    upload_memory_mb: Option<Integer>,
     expire_every_s: Option<Number>,
     cache_mb: Option<Number>,
     standby_room_mb: Option<Number>,
@@ -166,6 +178,9 @@ impl StoreSection {
         let mut bytes = |key: &str, number| check.number(key, number, 0.0..=1e10).map(|mb| (mb * 1e6) as u64);
         let cache_bytes_max = bytes("store.cache_mb", self.cache_mb);
         let standby_room_bytes = bytes("store.standby_room_mb", self.standby_room_mb);
+        let upload_memory_bytes = self.upload_memory_mb.take().map(|stated| {
+            check.integer("store.upload_memory_mb", Some(stated), 0, UPLOAD_MEMORY_MB).saturating_mul(1 << 20)
+        });
         let lock = self.lock(check);
         let url = check.required("store.url", self.url.take(), "url = \"file:///mnt/footage\"")?;
         let url = check.parsed("store.url", &url, Location::read)?;
@@ -176,7 +191,16 @@ impl StoreSection {
                 S3Settings::default()
             }
         };
-        Some(StoreSettings { url, s3, upload_every, cache_bytes_max, standby_room_bytes, expire_every, lock })
+        Some(StoreSettings {
+            url,
+            s3,
+            upload_every,
+            upload_memory_bytes,
+            cache_bytes_max,
+            standby_room_bytes,
+            expire_every,
+            lock,
+        })
     }
 
     fn lock(&mut self, check: &mut Validator) -> Option<LockSettings> {

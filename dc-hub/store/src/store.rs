@@ -10,19 +10,20 @@ use archive::{
 use parking_lot::{Mutex, RwLock};
 use prost::Message;
 use service::failpoint;
-use tokio::sync::{Semaphore, broadcast};
+use tokio::sync::broadcast;
 use wire::{LedgerId, SiteId, UnixMicros};
 
 use crate::bucket::Bucket;
 use crate::error::StoreError;
+use crate::index_encoding::IndexEncoding;
 use crate::keys::Keyring;
+use crate::loading::Loading;
 use crate::name_times::NameTimes;
 use crate::objects::{IndexObject, midnight};
 use crate::source::Source;
 use crate::state::{RecentSegments, SiteState};
+use crate::upload_window::UploadWindow;
 
-/// The memory for packs on their way to the store.
-pub(crate) const BUFFER_KIB: u32 = 128 << 10;
 /// Listeners that are further behind miss announcements.
 const ANNOUNCEMENTS_MAX: usize = 1024;
 
@@ -39,7 +40,10 @@ pub(crate) struct Shared {
     /// This node's name.
     pub(crate) me: String,
     pub(crate) runtime: tokio::runtime::Handle,
-    pub(crate) buffers: Semaphore,
+    pub(crate) window: UploadWindow,
+    pub(crate) loading: Loading,
+    /// What the marker allowed when it was last read.
+    index_encoding: Mutex<IndexEncoding>,
     pub(crate) recent: Mutex<RecentSegments>,
     pub(crate) suspects: broadcast::Sender<(LedgerId, PackId)>,
     keyring: RwLock<Arc<Keyring>>,
@@ -62,7 +66,9 @@ impl Store {
             archive,
             me,
             runtime: tokio::runtime::Handle::current(),
-            buffers: Semaphore::new(BUFFER_KIB as usize),
+            window: UploadWindow::default(),
+            loading: Loading::default(),
+            index_encoding: Mutex::new(IndexEncoding::Plain),
             recent: Mutex::default(),
             suspects: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
             keyring: RwLock::new(Arc::new(keyring)),
@@ -88,6 +94,16 @@ impl Store {
 
     pub fn set_keyring(&self, keyring: Keyring) {
         *self.0.keyring.write() = Arc::new(keyring);
+    }
+
+    /// Sets the memory for packs on their way to the store. Until then there is room for two.
+    pub fn set_upload_memory(&self, bytes: u64) {
+        self.0.window.set_memory(bytes);
+    }
+
+    /// The number of the hub's sites decides how many of them a new node loads at once.
+    pub fn set_site_count(&self, sites: usize) {
+        self.0.loading.set_site_count(sites);
     }
 
     /// Lets the locks of packs end with their retention. Only the first call counts.
@@ -122,7 +138,14 @@ impl Store {
 
     /// Fails unless the store is there, and is this hub's.
     pub async fn check_marker(&self) -> Result<(), StoreError> {
-        self.bucket().check_marker(self.keyring().installation()).await
+        let encoding = self.bucket().index_encoding(self.keyring().installation()).await?;
+        *self.0.index_encoding.lock() = encoding;
+        Ok(())
+    }
+
+    /// How this node writes index objects and summaries, which is what the marker allowed when it was last read.
+    pub fn index_encoding(&self) -> IndexEncoding {
+        *self.0.index_encoding.lock()
     }
 
     pub fn pack_name(&self, site: &SiteId, id: PackId) -> String {
@@ -184,6 +207,18 @@ impl Store {
         off_runtime(move || IndexObject::open(&keyring, &name, &object)).await
     }
 
+    /// Uploads an index object or a summary, and gives it back.
+    pub(crate) async fn write_index_object(
+        &self,
+        name: &str,
+        object: IndexObject,
+    ) -> Result<IndexObject, StoreError> {
+        let (keyring, encoding, sealed_as) = (self.keyring(), self.index_encoding(), name.to_owned());
+        let seal = move || Ok((keyring.seal_object(&sealed_as, &object.to_content(encoding)), object));
+        let (sealed, object) = off_runtime(seal).await?;
+        self.bucket().put(name, sealed.into()).await.map(|()| object)
+    }
+
     /// The caller has checked the marker.
     pub(crate) async fn put_index_object(
         &self,
@@ -198,9 +233,9 @@ impl Store {
         // However slow the clock is, nobody must skip the object.
         let (keyring, earliest) = (self.keyring(), midnight(self.summary_in_force(site)?.until_day));
         let (name, node) = (keyring.index_name(site, at.max(earliest)), self.0.me.clone());
-        let mut object =
+        let object =
             IndexObject { site: site.to_string(), node, ledgers, replaces, ..IndexObject::default() };
-        self.bucket().put(&name, keyring.seal_object(&name, &object.encode_to_vec()).into()).await?;
+        let mut object = self.write_index_object(&name, object).await?;
         // Had a folder been unmounted meanwhile, the objects would be on this machine's disk.
         self.check_marker().await?;
         failpoint::reached("store/indexed");

@@ -1,6 +1,7 @@
 //! Several nodes' archives and one directory as their store.
 
 mod pruning;
+mod recovery;
 
 use std::fs;
 use std::path::PathBuf;

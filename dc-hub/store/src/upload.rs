@@ -8,18 +8,17 @@ use std::time::Duration;
 use archive::disk_calls::{at_length, is_silence};
 use archive::transient::is_transient;
 use archive::{ArchiveChange, ArchiveError, LedgerUpdate, Pack, StoredSegment, VaultArchive};
-use futures::{StreamExt, future, stream};
+use futures::{StreamExt, stream};
 use service::failpoint;
 use wire::{LedgerId, RangeSet, SiteId};
 
 use crate::error::StoreError;
 use crate::objects::PackWriter;
-use crate::round::{self, Round};
+use crate::round::{self, FootageLimits, Round};
 use crate::state::UploadedPack;
-use crate::store::{BUFFER_KIB, Store};
+use crate::store::Store;
+use crate::upload_window::{PACKS_AT_ONCE_MAX, Slot};
 
-/// Packs of one site that are on their way at the same time, as far as the buffers allow.
-const PACKS_AT_ONCE: usize = 8;
 /// An older pack is uploaded again rather than named in an index object: after a day it could be deleted as an orphan.
 const PACK_NAMED_WITHIN: Duration = Duration::from_secs(6 * 3600);
 
@@ -43,8 +42,10 @@ impl Store {
             *seqs = seqs.union(&pack.seqs());
         }
         let (planned, is_allowed) = (site.clone(), self.require_pruning().is_ok());
-        let plan =
-            move |archive: &VaultArchive, me: &str| round::plan(archive, &planned, me, &in_packs, is_allowed);
+        let limits = FootageLimits::new(self.0.window.size(), self.0.window.free_bytes());
+        let plan = move |archive: &VaultArchive, me: &str| {
+            round::plan(archive, &planned, me, &in_packs, limits, is_allowed)
+        };
         let Round { mut updates, packs, repeated, has_more, needs_pruning } = self.in_archive(plan).await?;
         let left_out = if needs_pruning { Err(StoreError::OutdatedNodes) } else { Ok(()) };
         if updates.is_empty() {
@@ -85,10 +86,13 @@ impl Store {
         uploaded: &mut Vec<UploadedPack>,
     ) -> Result<(), StoreError> {
         let failure = parking_lot::Mutex::new(None);
+        let has_failed = || failure.lock().is_some();
         let mut putting = stream::iter(packs)
-            .take_while(|_| future::ready(failure.lock().is_none()))
-            .map(|(ledger, segments)| self.put_pack(site, ledger, segments))
-            .buffer_unordered(PACKS_AT_ONCE);
+            .map(|(ledger, segments)| async move {
+                let slot = self.0.window.enter(round::bytes_of(&segments)).await;
+                if has_failed() { Ok(None) } else { self.put_pack(site, ledger, segments, slot).await }
+            })
+            .buffer_unordered(PACKS_AT_ONCE_MAX);
         while let Some(done) = putting.next().await {
             match done {
                 Ok(pack) => uploaded.extend(pack),
@@ -104,9 +108,8 @@ impl Store {
         site: &SiteId,
         ledger: LedgerId,
         segments: Vec<StoredSegment>,
+        slot: Slot<'_>,
     ) -> Result<Option<UploadedPack>, StoreError> {
-        let kib = u32::try_from(round::bytes_of(&segments).div_ceil(1024)).unwrap_or(u32::MAX);
-        let _buffer = self.0.buffers.acquire_many(kib.min(BUFFER_KIB)).await;
         let (keyring, of_site, of) = (self.keyring(), site.clone(), ledger.clone());
         let write = move |archive: &VaultArchive, _: &str| {
             let (mut writer, mut buffer) = (PackWriter::new(&keyring, &of_site, &segments), Vec::new());
@@ -121,7 +124,10 @@ impl Store {
             let dating = self.archive().datings().of(&ledger, &self.archive().ledger(&ledger)?);
             self.0.kept_until.get()?(site, &ledger, &pack, &dating)
         };
-        self.bucket().put_until(&name, object, kept_until).await?;
+        let began = wire::clock::now();
+        let put = self.bucket().put_until(&name, object, kept_until).await;
+        slot.leave(wire::clock::since(began), put.is_ok());
+        put?;
         failpoint::reached("store/packed");
         Ok(Some(UploadedPack { ledger, pack, boot_us }))
     }

@@ -420,7 +420,7 @@ fn templates_show_the_defaults() {
                 [[standby.allow]]\nsite = \"shop-1\"\ncameras = [\"10.7.1.0/24\"]\n[[drill]]\nsites = [\"shop-1\"]\nat = \"03:30\"\n\
                 [[vault.disk]]\ndir = \"/mnt/disk2\"\n\
                 [store]\nurl = \"s3://footage/hub\"\nendpoint = \"https://s3.example.com\"\naccess_key_id = \"holdfast\"\n\
-                secret_access_key_file = \"store-secret\"\nca = \"store-ca.pem\"\ncache_mb = 500000\nstandby_room_mb = 50000\nlock_days = 14\n\
+                secret_access_key_file = \"store-secret\"\nca = \"store-ca.pem\"\nupload_memory_mb = 1024\ncache_mb = 500000\nstandby_room_mb = 50000\nlock_days = 14\n\
                 [openid]\nissuer = \"https://login.example.com/\"\nclient_id = \"holdfast\"\n\
                 hub = \"https://hub.example.com:8080/\"\ngroups_scope = \"groups\"\n\
                 [[openid.group]]\nname = \"security\"\nrole = \"operator\"\nsites = [\"shop-1\"]\n\

@@ -73,7 +73,7 @@ enum Command {
     Motion(motion::Args),
     /// Playback at the node that has the footage, and relayed through another node; needs root
     Relay(relay::Args),
-    /// Receiving with and without an object store, the first picture from it, and memory with a backlog; needs root
+    /// What an object store costs a node, the rate of uploads, the size of the index, and the start of a new node; needs root
     Store(store::Args),
     /// The bytes that a site sends with `replicate = "events"`, beside one with `live`; needs root
     EventsUplink(events_uplink::Args),

@@ -121,6 +121,21 @@ fn a_hub_whose_passwords_have_changed_comes_back_whole() {
     assert!(summary["figures"]["rebuild_s"].as_f64() > Some(0.0), "{summary}");
 }
 
+#[test]
+#[ignore = "long: three nodes and a slow store; ops/test.sh --long"]
+fn a_new_node_takes_the_sites_of_a_dead_keeper_one_by_one() {
+    let summary = summary("store --parts new-node --sites 4 --objects 3 --delay-ms 1500");
+    assert!(summary["moves_before_the_last"].as_f64() >= Some(1.0), "{summary}");
+}
+
+#[test]
+#[ignore = "long: sends and uploads 1.2 GB; ops/test.sh --long"]
+fn the_index_of_a_shop_takes_at_most_1300_bytes_a_segment_in_the_store() {
+    let summary = summary("store --parts uploads --cap-mb-s 100");
+    let bytes = summary["index_bytes_per_segment"].as_f64().unwrap();
+    assert!((700.0..=1300.0).contains(&bytes), "its hashes alone have 700 bytes: {summary}");
+}
+
 /// Checks what doesn't depend on the machine's speed.
 fn the_reference_shop_works(takeover: &str) {
     let summary = summary(&format!("shop --takeover {takeover}"));

@@ -2,17 +2,23 @@
 
 use archive::fixtures::{gap, ledger, segment, site};
 use archive::{ArchiveError, LedgerUpdate, Pack, PackId, PackLoss, PackedSegment, VaultArchive, VaultChange};
-use prost::Message;
-use store::IndexObject;
+use store::{IndexEncoding, IndexObject};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{RangeSet, UnixMicros};
 
+/// Whatever can be read is the same after it was compressed.
+pub(crate) fn unpack(input: &[u8]) -> bool {
+    let Ok(object) = IndexObject::from_content(input.to_vec()) else { return false };
+    assert_eq!(IndexObject::from_content(object.to_content(IndexEncoding::Compressed)), Ok(object));
+    true
+}
+
 /// Whatever an archive is told, what it calls stored is held, and has a pack.
 #[allow(clippy::unwrap_used, reason = "a panic is what the fuzzer looks for")]
 pub(crate) fn apply(input: &[u8]) -> bool {
-    let Ok(object) = IndexObject::decode(input) else { return false };
+    let Ok(object) = IndexObject::from_content(input.to_vec()) else { return false };
     let dir = tempfile::tempdir().unwrap();
     let (archive, mut is_accepted) = (VaultArchive::open(dir.path()).unwrap(), true);
     for update in object.ledgers {
@@ -30,7 +36,7 @@ pub(crate) fn apply(input: &[u8]) -> bool {
 }
 
 /// Two segments are stored; then one is lost, and the other expires.
-pub(crate) fn seed() -> Vec<u8> {
+pub(crate) fn seeds() -> Vec<(String, Vec<u8>)> {
     let kinds = [Kind::Segment(segment(&ledger(1), 0).1), gap(1, 2), Kind::Segment(segment(&ledger(1), 1).1)];
     let entries = kinds.map(|kind| Entry::new(UnixMicros(1), kind).bytes().clone()).to_vec();
     let pack = |seq| Pack {
@@ -50,5 +56,7 @@ pub(crate) fn seed() -> Vec<u8> {
             ..about
         },
     ];
-    IndexObject { ledgers, ..IndexObject::default() }.encode_to_vec()
+    let object = IndexObject { ledgers, ..IndexObject::default() };
+    let encodings = [("made", IndexEncoding::Plain), ("compressed", IndexEncoding::Compressed)];
+    encodings.map(|(name, encoding)| (name.to_owned(), object.to_content(encoding))).into()
 }

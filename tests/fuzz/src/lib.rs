@@ -55,6 +55,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "package_signatures", run: packages::signatures, inputs: 2_000 },
     Target { name: "journal", run: hub::journal, inputs: 1_000 },
     Target { name: "index_objects", run: index_objects::apply, inputs: 300 },
+    Target { name: "index_contents", run: index_objects::unpack, inputs: 10_000 },
     Target { name: "database_log", run: database::log, inputs: 20_000 },
     Target { name: "segments", run: media::segments, inputs: 50_000 },
     Target { name: "encrypted_files", run: encrypted::files, inputs: 5_000 },

@@ -62,7 +62,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
         }
         "pruned" => vec![("made".to_owned(), pruned())],
         "journal" => vec![("made".to_owned(), journal())],
-        "index_objects" => vec![("made".to_owned(), crate::index_objects::seed())],
+        "index_objects" | "index_contents" => crate::index_objects::seeds(),
         "segments" | "motion_video" => vec![("made".to_owned(), [recorded().0.concat()].concat())],
         "encrypted_files" => vec![("made".to_owned(), crate::encrypted::seed())],
         "previews" => vec![("made".to_owned(), previews())],

@@ -61,6 +61,6 @@ macro_rules! targets {
 }
 
 targets! {
-    frames tunnel entries pruned event_records site_messages hub_messages module_reports configurations heartbeats joining package_signatures journal index_objects database_log segments encrypted_files previews feed_messages exports seekable_exports encoded_pictures signed_exports signatures authorities motion_state motion_video rtsp replay tracks multicast_groups onvif onvif_events
+    frames tunnel entries pruned event_records site_messages hub_messages module_reports configurations heartbeats joining package_signatures journal index_objects index_contents database_log segments encrypted_files previews feed_messages exports seekable_exports encoded_pictures signed_exports signatures authorities motion_state motion_video rtsp replay tracks multicast_groups onvif onvif_events
     camera_dialogues camera_messages fleet_toml fleet_csv till_journals gateway_requests gateway_messages rtsp_requests rtp_packets module_lines times posted_events request_bodies addresses proxies saved_files site_toml hub_toml
 }

@@ -18,6 +18,11 @@ impl Machine {
     }
 }
 
+/// Returns the memory that this process may use, or 0 if that isn't known.
+pub fn usable_memory_bytes() -> u64 {
+    Machine::this().memory_bytes
+}
+
 fn memory_bytes(root: &Path) -> u64 {
     let read = |path: &Path| fs::read_to_string(path).unwrap_or_default();
     let info = read(&root.join("proc/meminfo"));

@@ -145,6 +145,7 @@ impl Keepers {
         relay.answer_blocking(drain::PROGRESS, &keepers, |keepers, ()| Ok(keepers.own_drain_progress()));
         relay.answer_blocking(drain::OWN_CASES, &keepers, drain::own_cases);
         relay.answer_blocking(moves::FITNESS, &keepers, moves::fitness);
+        relay.answer_blocking(moves::READ_SITES, storage, |storage, ()| Ok(storage.read_sites()));
         relay.answer_blocking(unstored::UNSTORED, &keepers, unstored::survey);
         relay.answer_blocking(lost::OLDEST, &keepers, lost::oldest);
         relay.answer_blocking(pull::SEGMENT, vault.archive(), |archive, piece| {
@@ -185,7 +186,7 @@ impl Keepers {
         }
         // No node could have an index so far.
         *self.watch.lock() = KeeperWatch::new(boot());
-        tokio::join!(moves::watch(self), moves::propose(self, worker), unstored::run(self));
+        tokio::join!(moves::watch(self), moves::watch_loading(self), moves::propose(self, worker), unstored::run(self));
     }
 
     /// Returns whether it was committed. It may have been refused: then the next look at the state tells what to do.

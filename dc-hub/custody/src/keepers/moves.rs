@@ -8,14 +8,17 @@ use cluster::facts::keep_asking;
 use cluster::relay::call;
 use decide::NodeId;
 use decide::control::{ControlCommand, ControlState, LogFormat, MoveReason};
-use decide::moves::{ASK_INTERVAL, IndexState, NodeFitness};
+use decide::moves::{ASK_INTERVAL, IndexState, NodeFitness, ReadSites};
 use service::workers::Worker;
-use wire::UnixMicros;
+use wire::{SiteId, UnixMicros};
 
 use super::{ANSWER_TIMEOUT, Keepers};
 
 call!(pub(super) FITNESS = "keepers/fitness": () => NodeFitness, within ANSWER_TIMEOUT);
+call!(pub(super) READ_SITES = "keepers/read-sites": () => Option<ReadSites>, within ANSWER_TIMEOUT);
 
+/// How often a node that loads the store's index is asked which sites it has read.
+const LOADING_ASK_INTERVAL: Duration = Duration::from_secs(1);
 /// A node whose control log waits longer for its disk doesn't learn of decisions.
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(2);
 
@@ -39,6 +42,21 @@ pub(super) async fn watch(keepers: &Keepers) {
         }
     };
     keep_asking(ASK_INTERVAL, nodes, ask).await;
+}
+
+/// A node of an earlier release doesn't answer, so it gets sites only once it has read all.
+pub(super) async fn watch_loading(keepers: &Keepers) {
+    let nodes = || {
+        let state = keepers.log.state();
+        let watch = keepers.watch.lock();
+        state.full_voters().filter(|node| watch.lacks_index(*node)).collect()
+    };
+    let ask = |node| async move {
+        if let Ok(read) = keepers.relay.ask(node, READ_SITES, &()).await {
+            keepers.watch.lock().handle_read_sites(node, read);
+        }
+    };
+    keep_asking(LOADING_ASK_INTERVAL, nodes, ask).await;
 }
 
 pub(super) async fn propose(keepers: &Keepers, worker: &Worker) {
@@ -97,15 +115,16 @@ async fn carry_out(keepers: &Keepers, command: Option<ControlCommand>) {
 }
 
 impl Keepers {
-    /// How well a node knows the store. `None` without a store, for a witness, and for a node that doesn't work.
-    pub fn index_of(&self, node: NodeId) -> Option<IndexState> {
-        self.watch.lock().index_of(node)
+    /// How well a node knows what the store has of a site. `None` without a store, for a witness, for a node that doesn't work,
+    /// and for one that hasn't read the site yet.
+    pub fn index_of(&self, node: NodeId, site: &SiteId) -> Option<IndexState> {
+        self.watch.lock().index_of_site(node, site)
     }
 
-    /// A node that can play what is in the store, this one if possible.
-    pub fn reader_of_store(&self) -> Option<NodeId> {
+    /// A node that can play what the store has of a site, this one if possible.
+    pub fn reader_of_store(&self, site: &SiteId) -> Option<NodeId> {
         let readers = self.log.state().full_voters().collect::<Vec<_>>().into_iter();
-        let ranked = readers.filter_map(|node| Some((self.index_of(node)?, node == self.me, node)));
+        let ranked = readers.filter_map(|node| Some((self.index_of(node, site)?, node == self.me, node)));
         ranked.max().map(|(.., node)| node)
     }
 

@@ -121,7 +121,7 @@ pub(super) async fn run(keepers: &Keepers, worker: &Worker) {
                     None => (wire::clock::now(), keepers.offers(state.full_voters().collect()).await),
                 };
             let favourite = if has_called { Some(keepers.me) } else { site.elsewhere.keys().next().copied() };
-            let chosen = keepers.choose_keeper(&state, candidates(&state, &bytes), favourite);
+            let chosen = keepers.choose_keeper(&state, name, candidates(&state, &bytes), favourite);
             free = Some((asked, bytes));
             if let Some(keeper) = chosen {
                 is_committed &= keepers.assign(name, keeper).await;
@@ -140,13 +140,14 @@ impl Keepers {
     fn choose_keeper(
         &self,
         state: &ControlState,
+        site: &SiteId,
         mut candidates: Vec<Candidate>,
         favourite: Option<NodeId>,
     ) -> Option<NodeId> {
         if !self.keeping().has_store() {
             return choose(&candidates, favourite);
         }
-        let best = self.watch.lock().successors(state);
+        let best = self.watch.lock().successors(state, site);
         if candidates.iter().any(|one| best.contains(&one.node)) {
             candidates.retain(|one| best.contains(&one.node));
         }

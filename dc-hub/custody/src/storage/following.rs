@@ -1,13 +1,16 @@
 //! Keeps this node's index equal to the store's. Nodes tell each other what they upload; the listings find what that misses.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster::relay::call;
-use futures::{StreamExt, stream};
+use cluster::relay::{NodeReach, call};
+use decide::control::ControlState;
+use futures::{FutureExt, StreamExt, stream};
 use service::workers::Worker;
 use store::{Listing, Store, StoreError};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
 use wire::SiteId;
 
 use super::{Failure, RETRY_INTERVAL, Storage};
@@ -36,12 +39,23 @@ pub(super) async fn run(storage: &Storage, announced: &mut mpsc::Receiver<Announ
     tokio::join!(apply(storage, store, announced), announce(storage, store), list(storage, store, worker));
 }
 
+/// Sites go side by side, and the objects of one site in their order.
 async fn apply(storage: &Storage, store: &Store, announced: &mut mpsc::Receiver<Announcement>) {
-    while let Some((site, name)) = announced.recv().await {
-        if let Err(error) = store.follow_object(&site, &name).await {
-            tracing::debug!(%site, %error, "can't apply an index object; the next listing finds it");
-            storage.shared.index.lock().missed.insert(site, wire::clock::wall());
+    let mut arrived = Vec::new();
+    while announced.recv_many(&mut arrived, ANNOUNCED_MAX).await > 0 {
+        let mut by_site = BTreeMap::<SiteId, Vec<String>>::new();
+        for (site, name) in arrived.drain(..) {
+            by_site.entry(site).or_default().push(name);
         }
+        let follow = |(site, names): (SiteId, Vec<String>)| async move {
+            for name in names {
+                if let Err(error) = store.follow_object(&site, &name).await {
+                    tracing::debug!(%site, %error, "can't apply an index object; the next listing finds it");
+                    storage.shared.index.lock().missed.insert(site.clone(), wire::clock::wall());
+                }
+            }
+        };
+        stream::iter(by_site).for_each_concurrent(SITES_AT_ONCE, follow).await;
     }
 }
 
@@ -62,8 +76,13 @@ async fn list(storage: &Storage, store: &Store, worker: &Worker) {
     let sites = || storage.log.state().sites().keys().cloned().collect::<Vec<_>>();
     storage.shared.index.lock().at = sites().iter().map(|site| store.indexed_at(site)).min().flatten();
     loop {
+        let is_loaded = storage.shared.index.lock().at.is_some();
+        let loaded = if is_loaded { Ok(()) } else { load(storage, store).await };
         let (began, at) = (wire::clock::now(), wire::clock::wall());
-        let listed = list_sites(store, sites()).await;
+        let listed = match loaded {
+            Ok(()) => list_sites(store, sites().into_iter()).await,
+            failed => failed,
+        };
         let every =
             if listed.is_ok() { storage.upload_every() } else { storage.upload_every().min(RETRY_INTERVAL) };
         {
@@ -81,8 +100,63 @@ async fn list(storage: &Storage, store: &Store, worker: &Worker) {
     }
 }
 
+/// Reads the index of all sites that this node has never read. That can take hours, so it keeps the others up to date meanwhile.
+async fn load(storage: &Storage, store: &Store) -> Result<(), StoreError> {
+    let sites = |is_read: bool| {
+        let state = storage.log.state();
+        store.set_site_count(state.sites().len());
+        let chosen = state.sites().keys().filter(|site| store.indexed_at(site).is_some() == is_read);
+        chosen.cloned().collect::<BTreeSet<_>>()
+    };
+    let mut unread = sites(false);
+    let most_urgent = std::iter::from_fn(move || {
+        let state = storage.log.state();
+        let next = unread.iter().min_by_key(|site| urgency(storage, &state, site))?.clone();
+        unread.take(&next)
+    });
+    let ended = CancellationToken::new();
+    let refresh = async {
+        loop {
+            let read = sites(true);
+            if !read.is_empty()
+                && let Err(error) = list_sites(store, read.into_iter()).await
+            {
+                tracing::debug!(%error, "can't list the sites that are read already");
+            }
+            if tokio::time::timeout(storage.upload_every(), ended.cancelled()).await.is_ok() {
+                return;
+            }
+        }
+    };
+    let loading = list_sites(store, most_urgent).inspect(|_| ended.cancel());
+    futures::future::join(loading, refresh).await.0
+}
+
+/// Why a node should read a site's index. The most urgent reason is first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Urgency {
+    KeptHere,
+    KeeperIsGone,
+    /// The hub has moved it before, so it may move it here for balance.
+    Displaced,
+    Other,
+}
+
+fn urgency(storage: &Storage, state: &ControlState, site: &SiteId) -> Urgency {
+    let Some(site) = state.site(site) else { return Urgency::Other };
+    match state.keeper_of(site) {
+        Some(keeper) if keeper == storage.relay.me() => Urgency::KeptHere,
+        Some(keeper) if matches!(storage.relay.reach(keeper), NodeReach::Down { .. }) => {
+            Urgency::KeeperIsGone
+        }
+        None => Urgency::KeeperIsGone,
+        Some(_) if site.displaced => Urgency::Displaced,
+        Some(_) => Urgency::Other,
+    }
+}
+
 /// A site that fails doesn't hold up the others.
-async fn list_sites(store: &Store, sites: Vec<SiteId>) -> Result<(), StoreError> {
+async fn list_sites(store: &Store, sites: impl Iterator<Item = SiteId>) -> Result<(), StoreError> {
     store.check_marker().await?;
     let follow = |site| async move { store.follow_site(&site, Listing::Recent).await.map(drop) };
     let listed: Vec<_> = stream::iter(sites).map(follow).buffer_unordered(SITES_AT_ONCE).collect().await;

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use cluster::relay::NodeReach;
-use decide::moves::IndexState;
+use decide::moves::{IndexState, ReadSites};
 use store::Followed;
 use wire::{SiteId, UnixMicros};
 
@@ -89,6 +89,14 @@ impl Storage {
             let listed = whole.and_then(|store| store.indexed_at(site));
             listed.map_or(IndexState::Stale, |at| self.index_listed_at(at))
         })
+    }
+
+    /// The sites whose index this node has. `None` unless the store is open. May read the disk.
+    pub fn read_sites(&self) -> Option<ReadSites> {
+        self.store()?;
+        let state = self.log.state();
+        let indexes = state.sites().keys().map(|site| (site.clone(), self.keeping_of(site).index()));
+        Some(indexes.filter(|(_, index)| *index != IndexState::NotLoaded).collect())
     }
 
     /// If this node has reason to think that the store has more of a site than its index: the time at which that footage may begin.

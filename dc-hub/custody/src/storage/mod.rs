@@ -9,6 +9,7 @@
 //! | `uploads` | uploads whatever this node has and the store lacks |
 //! | `schedule` | which site is uploaded when, and how far the store is (pure) |
 //! | `following` | keeps this node's index equal to the store's |
+//! | `compression` | has index objects compressed once every node reads them |
 //! | [`upkeep`] | deletes what has expired, and repairs what is lost |
 //! | `protection` | in a bucket with versions: renews locks, and really removes what is deleted |
 //! | `passes` | how those two remember when they last ran |
@@ -18,6 +19,7 @@
 
 pub mod backups;
 pub mod clock;
+mod compression;
 mod following;
 mod keeping;
 pub mod key_service;
@@ -109,6 +111,9 @@ impl Storage {
             (storage.clone(), announced),
             |(storage, announced), worker| Box::pin(following::run(storage, announced, worker)),
         );
+        workers.keep_running("format of the object store", storage.clone(), |storage, worker| {
+            Box::pin(compression::run(storage, worker))
+        });
         workers.keep_running("locks in the object store", storage.clone(), |storage, worker| {
             Box::pin(protection::run(storage, worker))
         });

@@ -64,6 +64,8 @@ async fn open(storage: &Storage, open_bucket: &OpenBucket, has_keys: bool) -> an
         Some(store) => store.set_keyring(keyring),
         None => {
             let store = Store::new(open_bucket(settings)?, keyring, archive.clone(), config.hub.name.clone());
+            store.set_upload_memory(settings.upload_memory(cluster::config::usable_memory_bytes()));
+            store.set_site_count(storage.log.state().sites().len());
             super::protection::limit_locks(&store, storage.log.clone());
             tracing::info!(
                 store = store.bucket().url(),

@@ -39,6 +39,7 @@ impl ControlCommand {
                 LogFormat::EVENTS
             }
             Self::Storage(StorageCommand::BeginPruning) => LogFormat::PRUNING,
+            Self::Storage(StorageCommand::BeginCompression) => LogFormat::COMPRESSED_OBJECTS,
             Self::Issuers(_) | Self::Storage(_) => LogFormat::ONE_HUB,
             Self::ChangeRetention { changes, .. }
                 if changes.iter().any(|change| change.scope == RetentionScope::DefaultAndCopies) =>

@@ -88,6 +88,8 @@ impl LogFormat {
     /// The second node that probes a site's cameras is in another failure domain than the first. Nodes that read it also know what
     /// the others have, so that sites can leave a failed keeper in a hub without an object store.
     pub const DOMAINS: Self = Self(11);
+    /// Index objects in the object store are compressed.
+    pub const COMPRESSED_OBJECTS: Self = Self(11);
     pub const NEWEST: Self = Self::LINES;
 
     pub fn is_first(&self) -> bool {

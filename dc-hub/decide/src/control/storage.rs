@@ -77,6 +77,8 @@ pub enum StorageCommand {
     },
     /// Goes before the first pruned range or summary in the object store. Its only effect is the format that it needs.
     BeginPruning,
+    /// Goes before the first compressed index object in the object store. Its only effect is the format that it needs.
+    BeginCompression,
 }
 
 impl StorageRules {

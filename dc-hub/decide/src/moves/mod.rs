@@ -50,9 +50,14 @@ pub enum IndexState {
     UpToDate,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+/// The sites that a node has read so far, while it loads the store's index.
+pub type ReadSites = BTreeMap<SiteId, IndexState>;
+
+#[derive(Clone, Debug, Default)]
 struct Watched {
     last: Option<NodeFitness>,
+    /// `None` unless it is loading the index.
+    read: Option<ReadSites>,
     silent_for: Duration,
     /// Since it last said that its disks work.
     missed_for: Duration,
@@ -68,10 +73,19 @@ impl Watched {
         self.last.filter(|_| self.silent_for < UP_WITHIN)
     }
 
-    /// `None` unless it can take sites.
+    /// `None` unless it can take any site.
     fn index(&self) -> Option<IndexState> {
         let working = self.fitness().filter(|fitness| fitness.disks_work)?;
         Some(working.index).filter(|index| *index != IndexState::NotLoaded)
+    }
+
+    /// `None` unless it can take this site.
+    fn index_of_site(&self, site: &SiteId) -> Option<IndexState> {
+        self.index().or_else(|| self.loading()?.get(site).copied())
+    }
+
+    fn loading(&self) -> Option<&ReadSites> {
+        self.read.as_ref().filter(|_| self.fitness().is_some_and(|fitness| fitness.disks_work))
     }
 
     fn fault(&self) -> Option<MoveReason> {
@@ -104,6 +118,20 @@ impl KeeperWatch {
         }
         if fitness.index != IndexState::NotLoaded {
             watched.without_index_for = Duration::ZERO;
+            watched.read = None;
+        }
+    }
+
+    /// Whether the node is up, and should be asked which sites it has read.
+    pub fn lacks_index(&self, node: NodeId) -> bool {
+        let fitness = self.nodes.get(&node).and_then(Watched::fitness);
+        fitness.is_some_and(|fitness| fitness.index == IndexState::NotLoaded)
+    }
+
+    /// `read` is `None` if the node can't open the store.
+    pub fn handle_read_sites(&mut self, node: NodeId, read: Option<ReadSites>) {
+        if self.lacks_index(node) {
+            self.nodes.entry(node).or_default().read = read;
         }
     }
 
@@ -121,7 +149,8 @@ impl KeeperWatch {
             watched.missed_for = counted(watched.missed_for, hears_majority);
             watched.without_index_for = counted(watched.without_index_for, hears_majority);
             watched.working_for = counted(watched.working_for, watched.works());
-            watched.steady_for = counted(watched.steady_for, watched.index() == Some(IndexState::UpToDate));
+            let is_steady = watched.index() == Some(IndexState::UpToDate) || watched.loading().is_some();
+            watched.steady_for = counted(watched.steady_for, is_steady);
         }
     }
 
@@ -130,14 +159,14 @@ impl KeeperWatch {
         self.nodes.get(&node).is_some_and(|watched| watched.missed_for >= UP_WITHIN)
     }
 
-    /// `None` unless the node is up and works, and has read the store's index.
-    pub fn index_of(&self, node: NodeId) -> Option<IndexState> {
-        self.nodes.get(&node)?.index()
+    /// `None` unless the node is up and works, and has read the site's index in the store.
+    pub fn index_of_site(&self, node: NodeId, site: &SiteId) -> Option<IndexState> {
+        self.nodes.get(&node)?.index_of_site(site)
     }
 
-    /// The nodes that should get sites: the best of those that can take any.
-    pub fn successors(&self, state: &ControlState) -> BTreeSet<NodeId> {
-        let rank = |node| Some((!state.is_draining(node), self.index_of(node)?));
+    /// The nodes that should get a site: the best of those that can take it.
+    pub fn successors(&self, state: &ControlState, site: &SiteId) -> BTreeSet<NodeId> {
+        let rank = |node| Some((!state.is_draining(node), self.index_of_site(node, site)?));
         let best = state.full_voters().filter_map(rank).max();
         state.full_voters().filter(|node| best.is_some() && rank(*node) == best).collect()
     }
@@ -164,21 +193,26 @@ impl KeeperWatch {
     }
 
     /// The largest site first, each to the node that then has the fewest streams. Sites out of service move too, since their
-    /// keeper expires their footage.
+    /// keeper expires their footage. A site that no other node has read stays until one has.
     fn off_failed_keeper<'a>(&self, state: &'a ControlState, from: NodeId) -> Option<Plan<'a>> {
         let reason = self.nodes.get(&from)?.fault()?;
         let mut kept: Vec<_> = state.sites().iter().filter(|(_, site)| site.vault == Some(from)).collect();
+        if let Some(read) = self.nodes.get(&from)?.read.as_ref().filter(|_| reason == MoveReason::NoIndex) {
+            kept.retain(|(name, _)| !read.contains_key(*name));
+        }
         kept.first()?;
         kept.sort_by_key(|(_, site)| Reverse(site.streams()));
-        let successors = self.successors(state).into_iter().filter(|node| *node != from);
-        let mut loads: Vec<_> = successors.map(|node| (state.streams_kept_by(node), node)).collect();
+        let others = state.full_voters().filter(|node| *node != from);
+        let mut loads: Vec<_> = others.map(|node| (state.streams_kept_by(node), node)).collect();
         let mut sites = Vec::new();
         for (name, site) in kept {
-            let (streams, node) = loads.iter_mut().min()?;
+            let successors = self.successors(state, name);
+            let able = loads.iter_mut().filter(|(_, node)| successors.contains(node));
+            let Some((streams, node)) = able.min() else { continue };
             *streams += if site.revoked { 0 } else { site.streams() };
             sites.push((name, *node));
         }
-        Some(Plan { from, sites, reason })
+        (!sites.is_empty()).then_some(Plan { from, sites, reason })
     }
 
     /// Each such move narrows the difference between two nodes, so they come to an end.
@@ -189,14 +223,19 @@ impl KeeperWatch {
         };
         let loads: BTreeMap<_, _> =
             state.full_voters().filter(is_steady).map(|node| (node, state.streams_kept_by(node))).collect();
-        let (to, least) = loads.iter().min_by_key(|(_, streams)| **streams)?;
-        let displaced = state.sites().iter().filter(|(_, site)| site.displaced && !site.revoked);
-        let movable = displaced.filter_map(|(name, site)| {
-            let (from, streams) = loads.get_key_value(&site.vault?)?;
-            (least + site.streams() < *streams).then_some((*streams, name, *from))
-        });
-        let (_, site, from) = movable.max()?;
-        Some(Plan { from, sites: vec![(site, *to)], reason: MoveReason::Balance })
+        let mut targets = Vec::from_iter(loads.iter().map(|(node, streams)| (*streams, *node)));
+        targets.sort_unstable();
+        targets.into_iter().find_map(|(least, to)| {
+            let displaced = state.sites().iter().filter(|(_, site)| site.displaced && !site.revoked);
+            let read =
+                displaced.filter(|(name, _)| self.index_of_site(to, name) == Some(IndexState::UpToDate));
+            let movable = read.filter_map(|(name, site)| {
+                let (from, streams) = loads.get_key_value(&site.vault?)?;
+                (least + site.streams() < *streams).then_some((*streams, name, *from))
+            });
+            let (_, site, from) = movable.max()?;
+            Some(Plan { from, sites: vec![(site, to)], reason: MoveReason::Balance })
+        })
     }
 }
 

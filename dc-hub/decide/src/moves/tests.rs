@@ -48,6 +48,11 @@ impl Hub {
         reasons
     }
 
+    fn has_read(&mut self, node: u64, sites: &[u64]) {
+        let read = sites.iter().map(|n| (site(*n), IndexState::UpToDate)).collect();
+        self.watch.handle_read_sites(NodeId(node), Some(read));
+    }
+
     fn sites_kept(&self) -> [usize; 3] {
         let sites = self.log.state.sites();
         [1, 2, 3].map(|node| sites.values().filter(|site| site.vault == Some(NodeId(node))).count())
@@ -85,6 +90,43 @@ fn sites_go_to_the_nodes_that_know_the_store_best() {
         hub.run(10, [SILENT, others[0], others[1]]);
         assert_eq!(hub.sites_kept(), kept, "{others:?}");
     }
+}
+
+#[test]
+fn a_loading_node_takes_each_site_of_a_dead_keeper_once_it_has_read_that_one() {
+    let mut hub = Hub::new();
+    let answers = [SILENT, STARTING, STARTING];
+    assert_eq!(hub.run(10, answers), []);
+    for (read, kept) in [(&[5][..], [2, 2, 2]), (&[5, 2], [1, 3, 2]), (&[5, 2, 1], [0, 4, 2])] {
+        hub.has_read(2, read);
+        hub.run(1, answers);
+        assert_eq!(hub.sites_kept(), kept, "{read:?}");
+    }
+}
+
+#[test]
+fn a_loading_node_keeps_the_sites_that_it_has_read_unless_it_fails() {
+    let mut hub = Hub::new();
+    hub.run(1, [FIT, STARTING, FIT]);
+    hub.has_read(2, &[3]);
+    assert_eq!(hub.run(300, [FIT, STARTING, FIT]), [MoveReason::NoIndex]);
+    assert_eq!(hub.log.state.site(&site(3)).unwrap().vault, Some(NodeId(2)));
+    assert_eq!(hub.sites_kept(), [3, 1, 2]);
+    assert_eq!(hub.run(6, [FIT, SILENT, FIT]), [MoveReason::Silent]);
+    assert_eq!(hub.watch.index_of_site(NodeId(2), &site(3)), None);
+}
+
+#[test]
+fn a_loading_node_gets_back_only_sites_that_it_has_read() {
+    let mut hub = Hub::new();
+    hub.run(6, [FIT, SILENT, FIT]);
+    hub.run(1, [FIT, STARTING, FIT]);
+    hub.has_read(2, &[]);
+    assert_eq!(hub.run(700, [FIT, STARTING, FIT]), []);
+    hub.has_read(2, &[3]);
+    assert_eq!(hub.run(700, [FIT, STARTING, FIT]), [MoveReason::Balance]);
+    assert_eq!(hub.log.state.site(&site(3)).unwrap().vault, Some(NodeId(2)));
+    assert_eq!(hub.run(11, [FIT; 3]), [MoveReason::Balance], "it doesn't wait again once it has read all");
 }
 
 #[test]

@@ -80,7 +80,7 @@ impl HubNodes {
 
     /// `None` also if the site's keeper has the index and answers in its place, as it always must for a witness.
     pub(super) fn why_store_is_unread(&self, site: &SiteId) -> Option<String> {
-        let keepers_index = || self.hub.keepers()?.index_of(self.other_keeper(site)?);
+        let keepers_index = || self.hub.keepers()?.index_of(self.other_keeper(site)?, site);
         (self.storage.keeping_of(site).lacks_index() && keepers_index() < Some(IndexState::Stale))
             .then(|| format!("{} hasn't read yet", self.relay.label(self.relay.me())))
     }

@@ -102,11 +102,13 @@ impl HubNodes {
     /// The same for requests. Without a server that has the store's index, they go to a node that has it.
     fn other_reader(&self, site: &SiteId) -> Option<NodeId> {
         let lacks_index = |node: &NodeId| {
-            self.hub.keepers().and_then(|keepers| keepers.index_of(*node)) == Some(IndexState::NotLoaded)
+            self.hub.keepers().and_then(|keepers| keepers.index_of(*node, site))
+                == Some(IndexState::NotLoaded)
         };
         let server = places::server(&self.log.state(), site, &|node| self.hub.is_sound(node));
-        let reader =
-            || self.hub.keepers()?.reader_of_store().filter(|node| server.is_none() || !lacks_index(node));
+        let reader = || {
+            self.hub.keepers()?.reader_of_store(site).filter(|node| server.is_none() || !lacks_index(node))
+        };
         server
             .filter(|node| !lacks_index(node))
             .or_else(reader)

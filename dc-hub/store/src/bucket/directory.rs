@@ -4,7 +4,7 @@
 //! also be missing, so the folder is never created, and no answer counts without the marker.
 
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write};
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -108,6 +108,26 @@ impl Backend for Directory {
             }
             // It may have been unmounted meanwhile.
             root.require_marker()
+        })
+        .await
+    }
+
+    /// The new file is written while the old marker is seen beside it. If the folder is unmounted after that, the renaming fails.
+    async fn replace_marker(&self, bytes: Bytes) -> Result<(), StoreError> {
+        self.run(ANSWER_TIMEOUT, move |root| {
+            let failed = |error: io::Error| failure::of_file(&root.url, &error);
+            let new = root.path.join(format!("{MARKER}#{}", wire::clock::seed()));
+            let write = || {
+                let mut file = fs::File::create_new(&new)?;
+                file.write_all(&bytes)?;
+                file.sync_all()
+            };
+            let rename = || {
+                fs::rename(&new, root.path.join(MARKER))?;
+                fs::File::open(&root.path)?.sync_all()
+            };
+            let replaced = write().map_err(failed).and_then(|()| root.require_marker());
+            replaced.and_then(|()| rename().map_err(failed)).inspect_err(|_| drop(fs::remove_file(&new)))
         })
         .await
     }

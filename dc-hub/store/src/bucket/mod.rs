@@ -24,6 +24,7 @@ use wire::permit::DeletionPermit;
 use wire::time::UnixMicros;
 
 use crate::error::StoreError;
+use crate::index_encoding::IndexEncoding;
 use crate::location::Location;
 use crate::locks::LockSettings;
 use crate::settings::StoreSettings;
@@ -38,8 +39,10 @@ pub use versions::Histories;
 pub const MARKER: &str = "holdfast.json";
 /// The folder of objects with which nodes try the store. They are deleted at once.
 pub const PROBES: &str = "probes";
-/// How objects are named and encoded.
-const FORMAT: u32 = 1;
+/// The marker's format says how objects are named and encoded. Every release reads this one.
+const FIRST_FORMAT: u32 = 1;
+/// Index objects and summaries may be compressed.
+const COMPRESSED_FORMAT: u32 = 2;
 
 /// For an answer without data, or the next page of a listing.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -50,7 +53,7 @@ const OBJECT_BYTES_MAX: u64 = 1 << 30;
 /// The most objects of one listing.
 const LISTED_MAX: usize = 10_000_000;
 
-fn transfer_timeout(bytes: u64) -> Duration {
+pub(crate) fn transfer_timeout(bytes: u64) -> Duration {
     ANSWER_TIMEOUT + Duration::from_secs(bytes / RATE_MIN)
 }
 
@@ -82,6 +85,12 @@ struct Marker {
     installation: String,
 }
 
+impl Marker {
+    fn to_bytes(&self) -> Bytes {
+        format!("{:#}\n", serde_json::json!(self)).into()
+    }
+}
+
 #[derive(Clone)]
 pub struct Bucket(Arc<Shared>);
 
@@ -103,6 +112,11 @@ pub trait Backend: Send + Sync {
     async fn list(&self, prefix: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError>;
     async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError>;
     async fn any_object(&self) -> Result<Option<String>, StoreError>;
+
+    /// Overwrites the marker. A store that can be unmounted must not leave one in its place.
+    async fn replace_marker(&self, bytes: Bytes) -> Result<(), StoreError> {
+        self.put(MARKER, bytes).await
+    }
 
     /// `None` if it needs no marker anyway.
     fn unmarked(&self) -> Option<Box<dyn Backend>> {
@@ -280,6 +294,10 @@ impl Bucket {
 
     /// The installation that the marker names.
     pub async fn installation(&self) -> Result<String, StoreError> {
+        Ok(self.marker().await?.installation)
+    }
+
+    async fn marker(&self) -> Result<Marker, StoreError> {
         let store = self.url().to_owned();
         let bytes = match self.get(MARKER).await {
             Err(StoreError::NotFound(_)) => return Err(StoreError::NoMarker { store }),
@@ -290,24 +308,43 @@ impl Bucket {
                 "{MARKER} in {store} can't be read ({error}): repeat `holdfast store init` to write it again"
             ))
         })?;
-        if marker.format > FORMAT {
+        if marker.format > COMPRESSED_FORMAT {
             return Err(StoreError::NewerFormat { store, format: marker.format });
         }
-        Ok(marker.installation)
+        Ok(marker)
     }
 
     pub async fn check_marker(&self, installation: &str) -> Result<(), StoreError> {
-        let theirs = self.installation().await?;
-        if theirs == installation {
-            return Ok(());
+        self.index_encoding(installation).await.map(drop)
+    }
+
+    /// Checks the marker, and returns the best encoding that its format allows.
+    pub async fn index_encoding(&self, installation: &str) -> Result<IndexEncoding, StoreError> {
+        let marker = self.marker().await?;
+        if marker.installation != installation {
+            let theirs = failure::shown(&marker.installation);
+            return Err(StoreError::OtherInstallation { store: self.url().to_owned(), theirs });
         }
-        Err(StoreError::OtherInstallation { store: self.url().to_owned(), theirs: failure::shown(&theirs) })
+        Ok(if marker.format < COMPRESSED_FORMAT { IndexEncoding::Plain } else { IndexEncoding::Compressed })
     }
 
     /// Replaces any other marker, so the caller must have looked first.
     pub async fn write_marker(&self, installation: &str) -> Result<(), StoreError> {
-        let marker = serde_json::json!(Marker { format: FORMAT, installation: installation.to_owned() });
-        self.put(MARKER, format!("{marker:#}\n").into()).await
+        let marker = Marker { format: FIRST_FORMAT, installation: installation.to_owned() };
+        self.put(MARKER, marker.to_bytes()).await
+    }
+
+    /// Allows compressed index objects. From then on, releases up to 0.5.0 refuse the store and ask for an update.
+    pub async fn raise_marker(&self, installation: &str) -> Result<(), StoreError> {
+        if self.index_encoding(installation).await? == IndexEncoding::Compressed {
+            return Ok(());
+        }
+        let marker = Marker { format: COMPRESSED_FORMAT, installation: installation.to_owned() }.to_bytes();
+        if self.is_s3() {
+            // This way it gets its checksum and its lock.
+            return self.put(MARKER, marker).await;
+        }
+        self.count(self.0.backend.replace_marker(marker).await, |counts, _| counts.puts += 1)
     }
 
     fn count<T>(

@@ -20,6 +20,15 @@ async fn names(bucket: &Bucket, prefix: &str, after: Option<&str>) -> Vec<String
 }
 
 #[tokio::test]
+async fn a_marker_that_is_raised_while_its_folder_is_unmounted_is_not_left_in_the_mount_point() {
+    let mount_point = tempfile::tempdir().unwrap();
+    let bucket = Bucket::open(&StoreSettings::directory(mount_point.path())).unwrap();
+    let replaced = bucket.0.backend.replace_marker(Bytes::from_static(b"{}")).await;
+    assert!(matches!(replaced, Err(StoreError::NoMarker { .. })), "{replaced:?}");
+    assert_eq!(fs::read_dir(mount_point.path()).unwrap().count(), 0);
+}
+
+#[tokio::test]
 async fn a_directory_stores_lists_and_deletes() {
     let dir = tempfile::tempdir().unwrap();
     let bucket = directory(dir.path()).await;

@@ -8,7 +8,6 @@ mod plan;
 
 use std::time::Duration;
 
-use prost::Message;
 use wire::clock::TrustedTime;
 use wire::{SiteId, UnixMicros};
 
@@ -67,9 +66,8 @@ impl Store {
             .as_deref()
             .and_then(time_of)
             .map_or(now, |last| now.max(UnixMicros(last.0.saturating_add(1))));
-        let keyring = self.keyring();
-        let name = keyring.summary_name(site, at);
-        self.bucket().put(&name, keyring.seal_object(&name, &summary.encode_to_vec()).into()).await?;
+        let name = self.keyring().summary_name(site, at);
+        self.write_index_object(&name, summary).await?;
         // Like every other node, this one relies on it only once it has read it.
         self.follow_site(site, Listing::Complete).await?;
         if self.archive().applied_summary(site)?.is_some_and(|applied| applied.name >= name) {

@@ -19,15 +19,15 @@ const CONNECTS_PER_S: u32 = 100;
 const DRAIN_MAX: Duration = Duration::from_secs(180);
 
 #[derive(Clone, Copy)]
-pub(super) struct LoadPlan {
+pub(crate) struct LoadPlan {
     /// Of each site.
-    pub(super) cameras: u32,
+    pub(crate) cameras: u32,
     /// Of each camera.
-    pub(super) kbit: u32,
-    pub(super) pace: Pace,
+    pub(crate) kbit: u32,
+    pub(crate) pace: Pace,
 }
 
-pub(super) struct Load<'a> {
+pub(crate) struct Load<'a> {
     installation: &'a Installation,
     stage: Arc<Stage>,
     crowd: Crowd,
@@ -35,7 +35,7 @@ pub(super) struct Load<'a> {
 
 impl<'a> Load<'a> {
     /// Connects the sites to the hub, which runs, and lets their cameras begin.
-    pub(super) fn start(installation: &'a Installation, plan: LoadPlan) -> anyhow::Result<Self> {
+    pub(crate) fn start(installation: &'a Installation, plan: LoadPlan) -> anyhow::Result<Self> {
         let cameras = usize::try_from(plan.cameras)?;
         let stage = Arc::new(Stage::new(plan.pace, installation.sites.len() * cameras, plan.kbit)?);
         let sites = CrowdPlan { cameras, beat: BEAT, per_second: CONNECTS_PER_S, is_bare: false };
@@ -50,8 +50,12 @@ impl<'a> Load<'a> {
         self.stage.tally.lock().sent_bytes
     }
 
+    pub(crate) fn acked_segments(&self) -> u64 {
+        self.stage.tally.lock().acked_segments
+    }
+
     /// Stops the cameras, and waits until all that they have sent is acknowledged.
-    pub(super) fn drain(&self) -> anyhow::Result<()> {
+    pub(crate) fn drain(&self) -> anyhow::Result<()> {
         self.stage.is_over.store(true, Ordering::SeqCst);
         let is_acknowledged = || {
             let lost = self.crowd.counts.take().lost;

@@ -2,8 +2,8 @@
 //!
 //! The `dc-hub` is real, and new for each step. The sites are those of `fleet`, with cameras.
 
-mod load;
-mod site;
+pub(crate) mod load;
+pub(crate) mod site;
 pub(crate) mod slow_disks;
 mod tally;
 

@@ -33,7 +33,7 @@ const FRAGMENTS: u32 = 10;
 const CONTROL_PRIORITY: i32 = 20;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Pace {
+pub(crate) enum Pace {
     /// Segments of 10 s without a pause, like a recorder.
     Steady,
     /// Segments of 1 s, each only once the one before is acknowledged. So the hub sets the pace.

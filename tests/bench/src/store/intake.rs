@@ -9,11 +9,13 @@ use wire::SiteId;
 use wire::clock::now;
 
 use crate::cpu::Snapshot;
-use crate::wan_bench::backlog;
+use crate::wan_bench::backlog::{self, Shape};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Without any progress.
-const STALL_MAX: Duration = Duration::from_secs(90);
+const STALL_MAX: Duration = Duration::from_secs(180);
+/// The memory for uploads that releases up to 0.5.0 had on every machine.
+pub(super) const TWO_PACKS: &str = "upload_memory_mb = 128";
 
 #[derive(Serialize)]
 pub(super) struct Intake {
@@ -25,28 +27,28 @@ pub(super) struct Intake {
     hub_cores: f64,
 }
 
-struct Bench {
-    rig: Rig,
-    store: Option<TestStore>,
-    backlog_bytes: u64,
+pub(super) struct Bench {
+    pub(super) rig: Rig,
+    pub(super) store: Option<TestStore>,
+    pub(super) backlog_bytes: u64,
     dir: tempfile::TempDir,
 }
 
 /// A counter's first value above 0, and its last.
-struct Progress {
+pub(super) struct Progress {
     first: Reading,
     last: Reading,
 }
 
 #[derive(Clone, Copy)]
-struct Reading {
-    at: Instant,
+pub(super) struct Reading {
+    pub(super) at: Instant,
     bytes: u64,
 }
 
 /// The store takes uploads while the footage arrives.
 pub(super) fn measure(bytes: u64, kind: Option<StoreKind>) -> anyhow::Result<Intake> {
-    Bench::play(bytes, kind, |bench| {
+    Bench::play(Shape::Bytes(bytes), kind, "", |bench| {
         let hub = bench.rig.hubs[0].process_id()?;
         let (began, used) = (now(), Snapshot::take(hub));
         let Progress { first, last } = bench.receive()?;
@@ -62,9 +64,9 @@ pub(super) fn measure(bytes: u64, kind: Option<StoreKind>) -> anyhow::Result<Int
     })
 }
 
-/// The node's peak resident memory. The store is away until the node has the whole backlog.
+/// The node's peak resident memory, with less room for uploads than any backlog fills. The store is away until the node has the whole backlog.
 pub(super) fn peak_mb(bytes: u64, kind: StoreKind) -> anyhow::Result<f64> {
-    Bench::play(bytes, Some(kind), |bench| {
+    Bench::play(Shape::Bytes(bytes), Some(kind), TWO_PACKS, |bench| {
         let store = bench.store.as_ref().context("there is a store")?;
         store.take_away()?;
         bench.receive()?;
@@ -76,40 +78,45 @@ pub(super) fn peak_mb(bytes: u64, kind: StoreKind) -> anyhow::Result<f64> {
 
 impl Bench {
     /// Runs `story` once the node runs, and the site has its backlog. Keeps the files if it fails.
-    fn play<T>(
-        bytes: u64,
+    pub(super) fn play<T>(
+        shape: Shape,
         kind: Option<StoreKind>,
+        store_settings: &str,
         story: impl FnOnce(&Self) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         let dir = tempfile::Builder::new().prefix("holdfast-intake-").tempdir().context("make a folder")?;
         let site = SiteSpec::new(SiteId::new("shop-1")?, Vec::new());
         let rig = Rig::new(dir.path(), &[site], &Settings { tier: "none", ..Settings::default() })?;
-        let backlog =
-            backlog::make(dir.path(), &rig.sites[0].id, backlog::signer(&rig.sites[0].config)?, bytes)?;
+        let backlog = backlog::make_shaped(
+            dir.path(),
+            &rig.sites[0].id,
+            backlog::signer(&rig.sites[0].config)?,
+            shape,
+        )?;
         let archive = &rig.sites[0].archive;
         std::fs::create_dir_all(archive).and_then(|()| std::fs::rename(&backlog.archive, archive))?;
         let store = kind.map(|kind| TestStore::start(kind, dir.path())).transpose()?;
         let mut bench = Self { rig, store, backlog_bytes: backlog.bytes, dir };
-        bench.start_hub().and_then(|()| story(&bench)).inspect_err(|_| {
+        bench.start_hub(store_settings).and_then(|()| story(&bench)).inspect_err(|_| {
             bench.dir.disable_cleanup(true);
             bench.rig.print_logs();
         })
     }
 
-    fn start_hub(&self) -> anyhow::Result<()> {
+    fn start_hub(&self, store_settings: &str) -> anyhow::Result<()> {
         let Some(store) = &self.store else { return self.rig.start_hub() };
-        store.configure(&self.rig.hubs, "")?;
+        store.configure(&self.rig.hubs, store_settings)?;
         self.rig.start_hub()?;
         store.init(&self.rig.hubs[0])?;
         self.rig.hubs[0].await_stored(wire::clock::wall()).map(drop)
     }
 
-    fn receive(&self) -> anyhow::Result<Progress> {
+    pub(super) fn receive(&self) -> anyhow::Result<Progress> {
         self.rig.start_agent(0)?;
         self.follow("/status", &format!("/sites/{}/bytes_in", self.rig.sites[0].id))
     }
 
-    fn await_stored(&self) -> anyhow::Result<Reading> {
+    pub(super) fn await_stored(&self) -> anyhow::Result<Reading> {
         Ok(self.follow("/store", "/stored_bytes")?.last)
     }
 

@@ -4,6 +4,7 @@
 //! and `verify` passes.
 
 use std::fs;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +12,8 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use archive::{Archive, ArchiveChange};
 use media::{Segmenter, SegmenterConfig, SegmenterOutput};
-use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
 use wire::gateway::RecorderKey;
 use wire::proto::entry::Kind;
 use wire::signing::Signer;
@@ -41,6 +42,56 @@ pub(crate) struct Backlog {
     pub(crate) bytes: u64,
 }
 
+/// What a backlog consists of.
+#[derive(Clone, Copy)]
+pub(crate) enum Shape {
+    /// At least so many bytes of one camera, whose frames are all alike.
+    Bytes(u64),
+    /// One run of each of several cameras of 4 Mbit/s. Their frames vary in size and arrival, so their entries compress no better than real ones.
+    Cameras { cameras: u64, segments: u64 },
+}
+
+/// A ledger that is opened, written and ended.
+struct Run {
+    camera: String,
+    began: UnixMicros,
+    segments: u64,
+    frame_bytes: RangeInclusive<usize>,
+    lateness_us_max: u64,
+}
+
+impl Shape {
+    fn runs(self) -> anyhow::Result<Vec<Run>> {
+        let now = wire::clock::wall();
+        match self {
+            Self::Bytes(bytes) => {
+                let segments = bytes.div_ceil(SEGMENT_BYTES);
+                let runs = segments.div_ceil(SEGMENTS);
+                let run = |run| {
+                    Ok(Run {
+                        camera: "gone".to_owned(),
+                        began: now - RUN * u32::try_from(runs - run).context("count the runs")?,
+                        segments: SEGMENTS.min(segments - run * SEGMENTS),
+                        frame_bytes: FRAME_BYTES..=FRAME_BYTES,
+                        lateness_us_max: 0,
+                    })
+                };
+                (0..runs).map(run).collect()
+            }
+            Self::Cameras { cameras, segments } => {
+                let run = |number| Run {
+                    camera: format!("gone-{number}"),
+                    began: now - Duration::from_secs(10 * segments + 60) + Duration::from_millis(37 * number),
+                    segments,
+                    frame_bytes: FRAME_BYTES..=3 * FRAME_BYTES,
+                    lateness_us_max: 9000,
+                };
+                Ok((0..cameras).map(run).collect())
+            }
+        }
+    }
+}
+
 /// Signs with two keys, as an agent does. `config` is the site's file, which lies beside its certificate.
 pub(crate) fn signer(config: &Path) -> anyhow::Result<Signer> {
     let signer = Signer::new(&identity(config.parent().context("a site has a folder")?)?);
@@ -50,34 +101,34 @@ pub(crate) fn signer(config: &Path) -> anyhow::Result<Signer> {
 
 /// Creates a backlog of at least `bytes` in `dir`.
 pub(crate) fn make(dir: &Path, site: &SiteId, signer: Signer, bytes: u64) -> anyhow::Result<Backlog> {
+    make_shaped(dir, site, signer, Shape::Bytes(bytes))
+}
+
+pub(crate) fn make_shaped(
+    dir: &Path,
+    site: &SiteId,
+    signer: Signer,
+    shape: Shape,
+) -> anyhow::Result<Backlog> {
     let mut backlog = Backlog { archive: dir.join("archive"), files: dir.join("files"), bytes: 0 };
     fs::create_dir_all(&backlog.files).context("make a folder for the backlog")?;
     let archive = Archive::open(&backlog.archive)?;
     archive.set_signer(signer);
-    let runs = bytes.div_ceil(SEGMENTS * SEGMENT_BYTES);
     let mut random = SmallRng::seed_from_u64(1);
-    for run in 0..runs {
-        let ago = RUN * u32::try_from(runs - run).context("count the runs")?;
-        let began = UnixMicros(wire::clock::wall().0 - i64::try_from(ago.as_micros())?);
-        let segments = SEGMENTS.min((bytes - backlog.bytes).div_ceil(SEGMENT_BYTES));
-        record_run(&archive, site, began, segments, &mut random, &mut backlog)?;
-        if backlog.bytes >= bytes {
-            break;
-        }
+    for run in shape.runs()? {
+        record_run(&archive, site, run, &mut random, &mut backlog)?;
     }
     Ok(backlog)
 }
 
-/// One run: a ledger that is opened, written and ended.
 fn record_run(
     archive: &Archive,
     site: &SiteId,
-    began: UnixMicros,
-    segments: u64,
+    Run { camera, began, segments, frame_bytes, lateness_us_max }: Run,
     random: &mut SmallRng,
     backlog: &mut Backlog,
 ) -> anyhow::Result<()> {
-    let ledger = LedgerId { origin: archive::random_origin_id(), stream: StreamId::new("gone", "main")? };
+    let ledger = LedgerId { origin: archive::random_origin_id(), stream: StreamId::new(&camera, "main")? };
     archive.submit_blocking(ArchiveChange::Open {
         ledger: ledger.clone(),
         site: site.clone(),
@@ -89,8 +140,12 @@ fn record_run(
     let mut outputs = segmenter.connected(track(), None);
     let mut file = Vec::new();
     for number in 0..segments * 10 * FRAMES_PER_S {
-        let picture = picture(is_key(number), FRAME_BYTES, random)?;
-        outputs.extend(segmenter.video(frame(number, began, picture)?));
+        let picture = picture(is_key(number), random.random_range(frame_bytes.clone()), random)?;
+        let mut frame = frame(number, began, picture)?;
+        let lateness_us = random.random_range(0..=lateness_us_max);
+        frame.arrival.wall = frame.arrival.wall + Duration::from_micros(lateness_us);
+        frame.arrival.boot_us += lateness_us;
+        outputs.extend(segmenter.video(frame));
         for output in outputs.drain(..) {
             keep(archive, &ledger, output, &mut file, backlog)?;
         }

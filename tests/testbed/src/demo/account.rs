@@ -11,12 +11,11 @@ use archive::Archive;
 use archive::verify::{VerifyReport, verify};
 use media::proof::verify_export;
 use testbed::oracle::{self, Comparison, Recorded, Sent};
-use testbed::rig::Rig;
+use testbed::rig::{Rig, StoreReader};
 use wire::{RangeSet, StreamId, UnixMicros};
 
 use super::node_loss::NodeLoss;
 use super::show::ProgressDisplay;
-use super::stored::StoreReader;
 use super::{Cut, KILLED_SITE, Lag, Outcome};
 
 #[derive(Default)]

@@ -5,7 +5,6 @@ mod account;
 mod namespace;
 mod node_loss;
 mod show;
-mod stored;
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -16,13 +15,13 @@ use ops::duration;
 use serde::Serialize;
 use serde_json::{Value, json};
 use testbed::rig::{
-    CameraPlan, GatewayLine, Modem, Rig, RigPlan, Settings, SiteSpec, StoreKind, TestStore, wait_until,
+    CameraPlan, GatewayLine, Modem, Rig, RigPlan, Settings, SiteSpec, StoreKind, StoreReader, TestStore,
+    wait_until,
 };
 use wire::{SiteId, UnixMicros};
 
 use account::Account;
 use show::ProgressDisplay;
-use stored::StoreReader;
 
 /// Run a demo on this machine: two sites with simulated cameras, a hub of three nodes, and their outages
 #[derive(clap::Parser)]

@@ -12,10 +12,11 @@ use serde_json::Value;
 use testbed::oracle;
 use testbed::rig::programs::{self, Release};
 use testbed::rig::{
-    CameraPlan, Daemon, EmulatedLine, EmulatedWan, GatewayLine, Network, Rig, RigPlan, Site, wait_until,
+    CameraPlan, Daemon, EmulatedLine, EmulatedWan, GatewayLine, Network, Rig, RigPlan, Site, StoreKind,
+    StoreReader, TestStore, eventually, wait_until,
 };
 use wire::clock::wall;
-use wire::{StreamId, UnixMicros};
+use wire::{SiteId, StreamId, UnixMicros};
 
 const CAMERA: &str = "till-1";
 const LOAD_SPEC: &str = "codec=h264,size=640x360,fps=25,gop=25,kbit=2000";
@@ -29,6 +30,7 @@ struct Installation {
     release: Release,
     /// The folder with its programs.
     old: PathBuf,
+    store: Option<TestStore>,
 }
 
 #[test]
@@ -55,10 +57,20 @@ fn nodes_and_sites_of_634ffe54_are_updated_one_at_a_time_under_load_without_losi
     update_from(Release::Fifth, 3).unwrap();
 }
 
-/// Each site has `more_cameras` of 2 Mbit/s.
+#[test]
+#[ignore = "long"]
+fn a_hub_of_634ffe54_with_a_store_is_updated_node_by_node_without_losing_a_frame() {
+    update_with(Release::Fifth, 1, Some(StoreKind::Directory)).unwrap();
+}
+
 fn update_from(release: Release, more_cameras: usize) -> anyhow::Result<()> {
+    update_with(release, more_cameras, None)
+}
+
+/// Each site has `more_cameras` of 2 Mbit/s.
+fn update_with(release: Release, more_cameras: usize, store: Option<StoreKind>) -> anyhow::Result<()> {
     let mut dir = tempfile::Builder::new().prefix("holdfast-update-").tempdir()?;
-    let installation = Installation::new(release, more_cameras, dir.path())?;
+    let installation = Installation::new(release, more_cameras, store, dir.path())?;
     update(&installation).inspect_err(|_| {
         dir.disable_cleanup(true);
         installation.rig.print_logs();
@@ -70,6 +82,9 @@ fn update(installation: &Installation) -> anyhow::Result<()> {
     // The second site's gateway is new from the beginning, and the first site's stays old.
     rig.gateway(1)?.install(None);
     rig.start()?;
+    if let Some(store) = &installation.store {
+        store.init(&rig.hubs[0])?;
+    }
     installation.await_well()?;
     let began = wall();
     installation.check("all nodes are old", began)?;
@@ -99,9 +114,14 @@ fn update(installation: &Installation) -> anyhow::Result<()> {
         installation.check(&format!("{} is updated", rig.sites[site].name), began)?;
     }
     installation.drill()?;
-    let moved = installation.move_site(first, nodes[0])?;
+    // With a store, the restart of its keeper may have moved it already.
+    let keeper = rig.keeper(0)?;
+    let moved = installation.move_site(keeper, (keeper + 1) % 3)?;
     ensure!(moved.succeeded, "{moved:?}");
     installation.check("a site has moved", began)?;
+    if let Some(store) = &installation.store {
+        installation.ensure_old_release_refuses(store)?;
+    }
 
     let ended = wall();
     rig.stop_daemons()?;
@@ -112,7 +132,12 @@ fn update(installation: &Installation) -> anyhow::Result<()> {
 }
 
 impl Installation {
-    fn new(release: Release, more_cameras: usize, dir: &Path) -> anyhow::Result<Self> {
+    fn new(
+        release: Release,
+        more_cameras: usize,
+        store: Option<StoreKind>,
+        dir: &Path,
+    ) -> anyhow::Result<Self> {
         let load = (0..more_cameras).map(|number| CameraPlan::new(format!("yard-{number}"), LOAD_SPEC));
         let cameras: Vec<_> = [camera(CAMERA)].into_iter().chain(load).collect();
         let behind_nat = |id| site(id, cameras.clone()).with_gateway(GatewayLine::Wan);
@@ -121,7 +146,9 @@ impl Installation {
             Rig::on(EmulatedWan::new(Duration::from_millis(20))?, dir, RigPlan::new(3, sites, STANDBY))?;
         let old = install_release(release, &rig, dir)?;
         rig.sites.iter().flat_map(|site| &site.gateway).for_each(|gateway| gateway.install(Some(&old)));
-        Ok(Self { rig, release, old })
+        let store = store.map(|kind| TestStore::start(kind, dir)).transpose()?;
+        store.iter().try_for_each(|store| store.configure(&rig.hubs, ""))?;
+        Ok(Self { rig, release, old, store })
     }
 
     /// As its package does. Returns when it didn't run.
@@ -168,6 +195,7 @@ impl Installation {
             let from = wall() + FIRST_FRAME;
             let recent = from..from + Duration::from_secs(2);
             (0..3).try_for_each(|site| self.await_acked(site, &recent))?;
+            self.store.iter().try_for_each(|store| self.check_store(store))?;
             for node in &self.rig.hubs {
                 for release in [Some(self.old.as_path()), None] {
                     let age = if release.is_some() { "old" } else { "new" };
@@ -186,6 +214,49 @@ impl Installation {
                 problems["problems"].as_array().into_iter().flatten().map(|one| &one["message"]).collect();
             println!("{state}: {} has the problems {messages:?}", node.name);
         }
+        Ok(())
+    }
+
+    /// Index objects are compressed once the last node is updated, and not before. No node has ever called one damaged.
+    fn check_store(&self, store: &TestStore) -> anyhow::Result<()> {
+        let are_all_updated = self.rig.hubs.iter().all(|node| node.is_current());
+        eventually("the store has the format that all nodes read", PATIENCE, || {
+            let format = store.format()?;
+            let (plain, compressed) = store.count_plain_and_compressed()?;
+            let is_right =
+                if are_all_updated { format == 2 && compressed > 0 } else { format == 1 && compressed == 0 };
+            ensure!(
+                is_right && plain > 0,
+                "format {format}, with {plain} plain and {compressed} compressed objects"
+            );
+            Ok(())
+        })?;
+        for node in &self.rig.hubs {
+            node.await_stored(wall())?;
+            let log = std::fs::read_to_string(&node.log)?;
+            ensure!(
+                !log.contains("can't read an index object"),
+                "{} has met an object that it can't read",
+                node.name
+            );
+        }
+        Ok(())
+    }
+
+    /// The earlier release doesn't begin to rebuild a hub from objects that it would call damaged.
+    fn ensure_old_release_refuses(&self, store: &TestStore) -> anyhow::Result<()> {
+        let config = self.rig.dir().join("rebuilt/hub.toml");
+        std::fs::create_dir(self.rig.dir().join("rebuilt"))?;
+        std::fs::write(&config, store.section(&self.rig.hubs[0])?)?;
+        let mut rebuild = Command::new(programs::of_release("dc-hub", Some(&self.old))?);
+        rebuild
+            .args(["rebuild", "--config"])
+            .arg(config)
+            .arg("--recovery-key-file")
+            .arg(store.recovery_key_file());
+        let output = rebuild.output()?;
+        let says_why = String::from_utf8_lossy(&output.stderr).contains("which a later release has written");
+        ensure!(!output.status.success() && says_why, "the old `dc-hub rebuild`: {output:?}");
         Ok(())
     }
 
@@ -295,6 +366,19 @@ impl Installation {
         self.await_well()
     }
 
+    /// What a stopped node has no file of comes from the store.
+    fn read_vaults(&self, site: &SiteId, stream: &StreamId) -> anyhow::Result<oracle::Recorded> {
+        let nodes = self.rig.hubs.iter();
+        let Some(store) = &self.store else {
+            let vaults = nodes.map(|node| Archive::open(&node.store)).collect::<Result<Vec<_>, _>>()?;
+            return oracle::read_merged(&Vec::from_iter(&vaults), site, stream);
+        };
+        let runtime = tokio::runtime::Runtime::new()?;
+        let reader = StoreReader::new(store, runtime.handle())?;
+        let vaults = nodes.map(|node| reader.open_vault(node)).collect::<anyhow::Result<Vec<_>>>()?;
+        oracle::read_merged(&Vec::from_iter(vaults.iter().map(|vault| &**vault.archive())), site, stream)
+    }
+
     /// The stopped nodes have every frame of a site, except those of its own restart.
     fn account(
         &self,
@@ -304,9 +388,7 @@ impl Installation {
         ended: UnixMicros,
     ) -> anyhow::Result<()> {
         let stream = StreamId::new(camera, "main")?;
-        let vaults =
-            self.rig.hubs.iter().map(|node| Archive::open(&node.store)).collect::<Result<Vec<_>, _>>()?;
-        let at_hub = oracle::read_merged(&vaults.iter().collect::<Vec<_>>(), &site.id, &stream)?;
+        let at_hub = self.read_vaults(&site.id, &stream)?;
         let at_site = oracle::read_open_archive(&Archive::open(&site.archive)?, &site.id, &stream)?;
         let log = oracle::read_log(&site.camera_logs.join(format!("{camera}.log")))?;
         let found = oracle::compare(&log, &at_site, &at_hub)?;

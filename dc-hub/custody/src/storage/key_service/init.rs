@@ -87,6 +87,9 @@ impl KeyService {
         if !has_marker {
             bucket.write_marker(&installation).await?;
         }
+        if let Err(error) = crate::storage::compression::begin(&self.log, &bucket, &installation).await {
+            tracing::warn!(url, %error, "the store's index isn't compressed yet");
+        }
         let tried = bucket.try_out().await.context("can't try what the store does")?;
         let own = protection::describe(self.config.now().store.as_ref(), Some(tried), &state);
         let found = StoreProtection::of(&[(&self.name(), Some(&own))], None);

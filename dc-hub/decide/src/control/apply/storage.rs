@@ -49,7 +49,7 @@ impl ControlState {
             StorageCommand::CancelFetch { id } => {
                 Arc::make_mut(&mut self.storage).fetches.remove(id).ok_or(CommandRefusal::NoChange)?;
             }
-            StorageCommand::BeginPruning => {}
+            StorageCommand::BeginPruning | StorageCommand::BeginCompression => {}
         }
         Ok(())
     }

@@ -13,6 +13,7 @@
 
 mod limits;
 mod proxy;
+mod reader;
 mod s3;
 mod server;
 mod thief;
@@ -24,6 +25,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde_json::Value;
+use store::IndexObject;
 use wire::UnixMicros;
 
 use super::daemon::Daemon;
@@ -31,6 +33,7 @@ use super::process::programs;
 use super::wait::eventually;
 use proxy::Proxy;
 pub use proxy::Weather;
+pub use reader::StoreReader;
 pub use s3::StoredObject;
 use server::Server;
 pub use versions::{BucketKind, StoredVersion};
@@ -82,6 +85,7 @@ impl TestStore {
     fn launch(kind: StoreKind, rig_dir: &Path, has_lock: bool) -> anyhow::Result<Self> {
         let dir = rig_dir.join("store");
         std::fs::create_dir_all(&dir).with_context(|| format!("make {}", dir.display()))?;
+        std::fs::create_dir_all(rig_dir.join("logs")).context("make a folder for the store's log")?;
         let log = rig_dir.join("logs/store.log");
         let server = match kind {
             StoreKind::Directory => {
@@ -225,6 +229,34 @@ impl TestStore {
             Some(service) => service.server.client().object("GET", &format!("{PREFIX}/{name}"), &[]),
             None => std::fs::read(self.directory().join(name)).with_context(|| format!("read {name}")),
         }
+    }
+
+    /// All index objects, opened with the recovery key.
+    pub fn index_objects(&self) -> anyhow::Result<Vec<(StoredObject, IndexObject)>> {
+        let keyring = self.keyring()?;
+        let open = |stored: StoredObject| {
+            let object = IndexObject::open(&keyring, &stored.name, &self.read(&stored.name)?)?;
+            Ok((stored, object))
+        };
+        self.objects(store::INDEX)?.into_iter().map(open).collect()
+    }
+
+    /// Counts the index objects that releases up to 0.5.0 can read, and those that they would call damaged.
+    pub fn count_plain_and_compressed(&self) -> anyhow::Result<(usize, usize)> {
+        let keyring = self.keyring()?;
+        let objects = self.objects(store::INDEX)?;
+        let mut plain = 0;
+        for StoredObject { name, .. } in &objects {
+            let content = keyring.open_object(name, &self.read(name)?)?;
+            plain += usize::from(<IndexObject as prost::Message>::decode(content.as_slice()).is_ok());
+        }
+        Ok((plain, objects.len() - plain))
+    }
+
+    /// The format that the marker states.
+    pub fn format(&self) -> anyhow::Result<u64> {
+        let marker: Value = serde_json::from_slice(&self.read(store::MARKER)?)?;
+        marker["format"].as_u64().context("the marker has a format")
     }
 
     /// Replaces an object behind the hub's back.

@@ -23,6 +23,8 @@ pub enum Weather {
     Fine,
     /// Every request is this much later.
     Slow(Duration),
+    /// Each connection uploads packs no faster than this, as at a cloud.
+    Capped { bytes_per_s: u64 },
     /// Every request gets 503 `SlowDown`.
     Throttling,
     /// Further writes within a second get 503 `SlowDown`, as at Backblaze.
@@ -169,7 +171,12 @@ impl Shared {
                 server.write_all(head.text.as_bytes())?;
                 let is_pack =
                     head.method() == "PUT" && head.target().contains("/packs/") && head.query().count() == 0;
-                if is_pack && *self.weather.lock() == Weather::Flipping {
+                let weather = *self.weather.lock();
+                if is_pack && let Weather::Capped { bytes_per_s } = weather {
+                    self.requests_hit.fetch_add(1, Ordering::Relaxed);
+                    copy_at(bytes_per_s, &mut body, server)?;
+                }
+                if is_pack && weather == Weather::Flipping {
                     let mut first = [0; 100];
                     body.read_exact(&mut first)?;
                     first[99] ^= 1;
@@ -296,6 +303,23 @@ impl Head {
 
     fn query(&self) -> impl Iterator<Item = &str> {
         self.target().split_once('?').into_iter().flat_map(|(_, query)| query.split('&'))
+    }
+}
+
+/// Passes each piece on no earlier than it would have arrived at this rate.
+fn copy_at(bytes_per_s: u64, from: &mut impl Read, mut to: &TcpStream) -> std::io::Result<()> {
+    let began = wire::clock::now();
+    let mut piece = vec![0; 256 << 10];
+    let mut copied = 0;
+    loop {
+        let length = from.read(&mut piece)?;
+        if length == 0 {
+            return Ok(());
+        }
+        copied += length;
+        let due = Duration::from_secs_f64(copied as f64 / bytes_per_s as f64);
+        std::thread::sleep(due.saturating_sub(began.elapsed()));
+        to.write_all(&piece[..length])?;
     }
 }
 

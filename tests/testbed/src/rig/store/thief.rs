@@ -75,7 +75,7 @@ impl TestStore {
     }
 
     /// The keys that every full node has.
-    fn keyring(&self) -> anyhow::Result<Keyring> {
+    pub(super) fn keyring(&self) -> anyhow::Result<Keyring> {
         self.open_keys(self.objects("keys/")?.into_iter().map(|object| object.name))
     }
 

@@ -2,17 +2,19 @@
 
 use archive::VaultArchive;
 use store::{Bucket, Keyring, Store, StoreSettings};
-use testbed::rig::{Daemon, TestStore};
 use tokio::runtime::Handle;
 
-pub(super) struct StoreReader {
+use super::{Daemon, TestStore};
+
+/// For a store that is a directory.
+pub struct StoreReader {
     bucket: Bucket,
     keyring: Keyring,
     runtime: Handle,
 }
 
 impl StoreReader {
-    pub(super) fn new(store: &TestStore, runtime: &Handle) -> anyhow::Result<Self> {
+    pub fn new(store: &TestStore, runtime: &Handle) -> anyhow::Result<Self> {
         let (bucket, mut keys) = runtime.block_on(async {
             let bucket = Bucket::open(&StoreSettings::directory(&store.directory()))?;
             let keys = bucket.unmarked().list(store::key_object::FOLDER, None).await?;
@@ -24,7 +26,7 @@ impl StoreReader {
     }
 
     /// The archive reads from the store as long as the result lives.
-    pub(super) fn open_vault(&self, node: &Daemon) -> anyhow::Result<Store> {
+    pub fn open_vault(&self, node: &Daemon) -> anyhow::Result<Store> {
         let (archive, _inside) = (VaultArchive::open(&node.store)?, self.runtime.enter());
         Ok(Store::new(self.bucket.clone(), self.keyring.clone(), archive, node.name.clone()))
     }
