@@ -34,6 +34,10 @@ pub enum StoreError {
         "the store {store} belongs to another installation ({theirs}): give this hub a bucket, prefix or folder of its own"
     )]
     OtherInstallation { store: String, theirs: String },
+    #[error(
+        "the store {store} was given up by `holdfast store replace`: name its successor in [store], and restart this node"
+    )]
+    GivenUp { store: String },
     #[error("the store {store} has format {format}, which a later release has written: update this node")]
     NewerFormat { store: String, format: u32 },
     #[error(

@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+use archive::{Pack, PackLoss};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
-use wire::SiteId;
+use wire::{SiteId, UnixMicros};
 
 use crate::error::StoreError;
 
@@ -47,13 +48,37 @@ pub struct Keyring {
     installation: String,
     /// Never empty.
     keys: Vec<HubKey>,
+    /// So many of the keys were those of stores that are lost.
+    generation: u32,
+    replaced_at: UnixMicros,
 }
 
 impl Keyring {
     /// `keys` are in the order of their making: the first names the sites' folders, and the last encrypts new objects. `None` without
     /// any.
     pub fn new(installation: String, keys: Vec<HubKey>) -> Option<Self> {
-        (!keys.is_empty()).then_some(Self { installation, keys })
+        (!keys.is_empty()).then_some(Self { installation, keys, generation: 0, replaced_at: UnixMicros(0) })
+    }
+
+    /// For a hub whose store was replaced at that time, when it had `generation` keys.
+    #[must_use]
+    pub fn replaced(self, generation: u32, at: UnixMicros) -> Self {
+        Self { generation, replaced_at: at, ..self }
+    }
+
+    /// 0 for the hub's first store.
+    pub fn generation(&self) -> u32 {
+        self.generation
+    }
+
+    /// The loss of a pack that was uploaded to an earlier store, unless somebody has looked at it in the present one.
+    pub(crate) fn loss_of(&self, pack: &Pack) -> Option<PackLoss> {
+        let mut earlier = self.keys.iter().take(self.generation as usize);
+        (pack.checked_us < self.replaced_at.0 && earlier.any(|key| key.id == pack.key)).then(|| PackLoss {
+            pack: pack.id,
+            ranges: pack.seqs().to_proto(),
+            checked_us: self.replaced_at.0,
+        })
     }
 
     pub fn installation(&self) -> &str {

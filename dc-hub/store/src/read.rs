@@ -1,9 +1,11 @@
 //! Reads single segments from packs.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak, mpsc};
 
 use archive::{ArchiveError, Pack, PackReader, SegmentEntry, VaultArchive};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use wire::SiteId;
 
@@ -13,7 +15,15 @@ use crate::keys::Keyring;
 use crate::objects::Piece;
 use crate::store::{Shared, Store, off_runtime};
 
+/// Gets a segment from another node that has its file.
+pub type OtherCopies = dyn Fn(SiteId, SegmentEntry) -> BoxFuture<'static, Option<Bytes>> + Send + Sync;
+
 impl Store {
+    /// Says where else to read segments while the store can't. Only the first call counts.
+    pub fn fall_back_on(&self, other_copies: Box<OtherCopies>) {
+        self.0.other_copies.get_or_init(|| other_copies);
+    }
+
     /// From now on the archive reads from the store what it has no file of. `me` is this node's name.
     pub fn new(bucket: Bucket, keyring: Keyring, archive: VaultArchive, me: String) -> Self {
         let store = Self::without_reader(bucket, keyring, archive, me);
@@ -36,6 +46,32 @@ impl Store {
         let sealed = self.bucket().get_range(&piece.name, piece.range.clone()).await?;
         let (keyring, segment) = (self.keyring(), placed.segment.clone());
         off_runtime(move || piece.open(&keyring, sealed, &segment)).await
+    }
+
+    /// After a failure, other nodes are asked first, since a store that hangs would delay every segment.
+    async fn read_somewhere(
+        &self,
+        site: &SiteId,
+        placed: &SegmentEntry,
+        packs: Vec<Pack>,
+    ) -> Result<Bytes, ArchiveError> {
+        let has_failed = self.0.fails_to_read.load(Ordering::Relaxed);
+        if has_failed && let Some(bytes) = self.other_copy(site, placed).await {
+            return Ok(bytes);
+        }
+        let read = self.read_any(site, placed, packs).await;
+        self.0.fails_to_read.store(read.is_err(), Ordering::Relaxed);
+        match read {
+            Err(error) if !has_failed => self.other_copy(site, placed).await.ok_or(error),
+            read => read,
+        }
+    }
+
+    async fn other_copy(&self, site: &SiteId, placed: &SegmentEntry) -> Option<Bytes> {
+        let bytes = self.0.other_copies.get()?(site.clone(), placed.clone()).await?;
+        let hash = placed.segment.hash.clone();
+        let intact = move || Ok((blake3::hash(&bytes).as_bytes().as_slice() == hash).then_some(bytes));
+        off_runtime(intact).await.ok()?
     }
 
     /// Tries each pack. Only if all have lost it, the error says so.
@@ -73,7 +109,8 @@ impl PackReader for Shared {
         packs.sort_by_key(|pack| pack.lost().contains(placed.seq.0));
         let (store, site, wanted) = (Store(self.clone()), site.clone(), placed.clone());
         let (reply, done) = mpsc::channel();
-        self.runtime.spawn(async move { reply.send(store.read_any(&site, &wanted, packs).await).is_ok() });
+        self.runtime
+            .spawn(async move { reply.send(store.read_somewhere(&site, &wanted, packs).await).is_ok() });
         // A worker keeps the task that it has just spawned for itself, so it would wait here for ever unless it gives up its tasks.
         let answer = match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
             Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(|| done.recv()),

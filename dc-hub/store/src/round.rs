@@ -52,11 +52,12 @@ pub(crate) struct Round {
     pub(crate) needs_pruning: bool,
 }
 
-/// New footage goes first. `uploaded` is in packs already.
+/// `urgent` footage goes first, and then the newest. `uploaded` is in packs already.
 pub(crate) fn plan(
     archive: &VaultArchive,
     site: &SiteId,
     me: &str,
+    urgent: &BTreeMap<LedgerId, RangeSet>,
     uploaded: &BTreeMap<LedgerId, RangeSet>,
     limits: FootageLimits,
     is_pruning_allowed: bool,
@@ -64,7 +65,12 @@ pub(crate) fn plan(
     let mut ledgers = archive.map_site_ledgers(site, |ledger, record| {
         record.has_unstored().then(|| (ledger.clone(), record.clone()))
     });
-    ledgers.sort_by_key(|(_, record)| (record.ended, Reverse(record.last_us)));
+    let urgent_of = |ledger: &LedgerId, seqs: &RangeSet| {
+        urgent.get(ledger).map(|urgent| urgent.intersection(seqs)).filter(|seqs| !seqs.is_empty())
+    };
+    ledgers.sort_by_cached_key(|(ledger, record)| {
+        (urgent_of(ledger, &record.received()).is_none(), record.ended, Reverse(record.last_us))
+    });
     let mut round = Round { has_more: ledgers.len() > LEDGERS_MAX, ..Round::default() };
     let (mut entry_bytes, mut footage_bytes, mut candidates) = (0, 0, Vec::new());
     // A site waits for footage whose entry this round doesn't reach.
@@ -89,6 +95,10 @@ pub(crate) fn plan(
         let later =
             RangeSet::from(update.next()..u64::MAX).union(uploaded.get(&ledger).unwrap_or(&RangeSet::new()));
         let pending = record.held().difference(&record.stored()).difference(&later);
+        let urgent = urgent_of(&ledger, &pending);
+        let is_urgent = urgent.is_some();
+        round.has_more |= is_urgent;
+        let pending = urgent.unwrap_or(pending);
         let (segments, is_all) = archive.newest_segments(&ledger, &pending, WINDOW)?;
         round.has_more |= !is_all;
         let window = (0..WINDOW).zip(pending.values().rev()).map(|(_, seq)| seq..seq + 1);
@@ -97,7 +107,7 @@ pub(crate) fn plan(
         for (rank, pack) in split(segments).into_iter().enumerate() {
             footage_bytes += if rank == 0 { bytes_of(&pack) } else { 0 };
             let is_old = !pack.iter().any(|segment| received.contains(segment.seq.0));
-            candidates.push((is_old, rank, ledger.clone(), pack));
+            candidates.push((is_old, (!is_urgent, rank), ledger.clone(), pack));
         }
         round.updates.insert(ledger, update);
     }

@@ -129,6 +129,12 @@ impl StoreSettings {
         self.upload_memory_bytes.unwrap_or_else(|| default_upload_memory(machine_bytes))
     }
 
+    /// Differs between two stores, and between two ways to the same one.
+    pub fn place(&self) -> String {
+        let endpoint = self.s3.endpoint.as_ref().map_or(self.s3.region.as_str(), Url::as_str);
+        format!("{} {endpoint}", self.url)
+    }
+
     /// Makes these settings, and every bucket that was opened with them, use the access key and the proxy's login of `new`,
     /// unless those are meant for another store or proxy.
     pub fn adopt_credentials(&self, new: &Self) {

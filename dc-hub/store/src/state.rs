@@ -1,11 +1,11 @@
 //! What a node remembers about the store while it runs.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use archive::{AppliedSummary, Listed, Pack};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use wire::{LedgerId, Seq};
+use wire::{LedgerId, RangeSet, Seq};
 
 use crate::pending_summary::PendingSummary;
 
@@ -20,6 +20,10 @@ pub(crate) struct SiteState {
     /// One object at a time. It is taken before `following`.
     pub(crate) applying: Mutex<Option<PendingSummary>>,
     pub(crate) following: Mutex<Following>,
+    /// The generation of the store for which all earlier packs are marked as lost.
+    pub(crate) withdrawn: tokio::sync::Mutex<u32>,
+    /// Held footage that the store has lost. It is uploaded before all other.
+    pub(crate) urgent: Mutex<BTreeMap<LedgerId, RangeSet>>,
 }
 
 pub(crate) struct UploadedPack {

@@ -1,7 +1,7 @@
 //! One node's way to the store. What it does is in `upload`, `follow`, `summary` and `read`.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use archive::{
@@ -20,6 +20,8 @@ use crate::keys::Keyring;
 use crate::loading::Loading;
 use crate::name_times::NameTimes;
 use crate::objects::{IndexObject, midnight};
+use crate::read::OtherCopies;
+use crate::second_look::Watched;
 use crate::source::Source;
 use crate::state::{RecentSegments, SiteState};
 use crate::upload_window::UploadWindow;
@@ -52,6 +54,12 @@ pub(crate) struct Shared {
     pub(crate) name_times: Mutex<NameTimes>,
     is_pruning_allowed: AtomicBool,
     pub(crate) kept_until: OnceLock<Box<KeptUntil>>,
+    pub(crate) other_copies: OnceLock<Box<OtherCopies>>,
+    /// The last segment that was asked of the store couldn't be read.
+    pub(crate) fails_to_read: AtomicBool,
+    /// The generation up to which an earlier run has withdrawn the packs of all sites.
+    pub(crate) withdrawn: AtomicU32,
+    pub(crate) watched: Mutex<VecDeque<Watched>>,
 }
 
 impl Store {
@@ -77,6 +85,10 @@ impl Store {
             name_times: Mutex::new(NameTimes::new(wire::clock::wall_and_boot_time())),
             is_pruning_allowed: AtomicBool::new(false),
             kept_until: OnceLock::new(),
+            other_copies: OnceLock::new(),
+            fails_to_read: AtomicBool::new(false),
+            withdrawn: AtomicU32::new(0),
+            watched: Mutex::default(),
         }))
     }
 
@@ -138,7 +150,8 @@ impl Store {
 
     /// Fails unless the store is there, and is this hub's.
     pub async fn check_marker(&self) -> Result<(), StoreError> {
-        let encoding = self.bucket().index_encoding(self.keyring().installation()).await?;
+        let keyring = self.keyring();
+        let encoding = self.bucket().check_marker_of(keyring.installation(), keyring.generation()).await?;
         *self.0.index_encoding.lock() = encoding;
         Ok(())
     }
@@ -243,6 +256,9 @@ impl Store {
             update.received_us.clear();
             update.receipts.clear();
         }
+        if object.replaces.is_empty() {
+            self.watch(site, &name, object.ledgers.iter().map(LedgerUpdate::span));
+        }
         if !self.apply(site, &name, object).await? {
             self.site(site).following.lock().waiting.insert(name.clone());
         }
@@ -255,12 +271,14 @@ impl Store {
         &self,
         site: &SiteId,
         name: &str,
-        object: IndexObject,
+        mut object: IndexObject,
     ) -> Result<bool, StoreError> {
         let (state, site, name) = (self.site(site), site.clone(), name.to_owned());
+        let store = self.clone();
         self.in_archive(move |archive, _| {
             // Taken on this thread, so that it lasts until the commit even if the caller gives up.
             let mut summary = state.applying.lock();
+            store.mark_earlier_packs(&mut object);
             let applied =
                 AppliedObject { name, spans: object.ledgers.iter().map(LedgerUpdate::span).collect() };
             let (source, mut is_whole) =

@@ -1,5 +1,6 @@
 //! Several nodes' archives and one directory as their store.
 
+mod loss;
 mod pruning;
 mod recovery;
 

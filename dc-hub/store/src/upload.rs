@@ -42,9 +42,10 @@ impl Store {
             *seqs = seqs.union(&pack.seqs());
         }
         let (planned, is_allowed) = (site.clone(), self.require_pruning().is_ok());
+        let urgent = state.urgent.lock().clone();
         let limits = FootageLimits::new(self.0.window.size(), self.0.window.free_bytes());
         let plan = move |archive: &VaultArchive, me: &str| {
-            round::plan(archive, &planned, me, &in_packs, limits, is_allowed)
+            round::plan(archive, &planned, me, &urgent, &in_packs, limits, is_allowed)
         };
         let Round { mut updates, packs, repeated, has_more, needs_pruning } = self.in_archive(plan).await?;
         let left_out = if needs_pruning { Err(StoreError::OutdatedNodes) } else { Ok(()) };

@@ -68,7 +68,7 @@ impl Vault {
         seq: Seq,
     ) -> Result<AssemblyResult, VaultError> {
         // An earlier connection may have completed it meanwhile.
-        if self.archive().holds(ledger, seq) {
+        if self.archive().has_enough_of(ledger, seq) {
             self.forget(ledger, number, seq).await;
             return Ok(AssemblyResult::Held);
         }

@@ -484,7 +484,8 @@ impl VaultView for Vault {
     }
 
     fn held(&self, ledger: &LedgerId) -> RangeSet {
-        self.archive.ledger(ledger).map(|record| record.held()).unwrap_or_default()
+        let record = self.archive.ledger(ledger).unwrap_or_default();
+        record.held().difference(&self.archive.awaited_files(ledger, &record))
     }
 
     fn received(&self, ledger: &LedgerId) -> RangeSet {
@@ -492,7 +493,8 @@ impl VaultView for Vault {
     }
 
     fn durable(&self, ledger: &LedgerId) -> RangeSet {
-        self.archive.ledger(ledger).map(|record| record.acknowledgeable()).unwrap_or_default()
+        let record = self.archive.ledger(ledger).unwrap_or_default();
+        record.acknowledgeable().difference(&self.archive.awaited_files(ledger, &record))
     }
 
     fn received_segments(&self, ledger: &LedgerId, most: usize) -> Vec<SegmentNumber> {
@@ -502,7 +504,13 @@ impl VaultView for Vault {
     }
 
     fn gone(&self, ledger: &LedgerId) -> RangeSet {
-        self.archive.ledger(ledger).map(|record| record.gone().union(&record.elsewhere())).unwrap_or_default()
+        let record = self.archive.ledger(ledger).unwrap_or_default();
+        let gone = record.gone().union(&record.elsewhere());
+        if record.is_recorded_by_site() {
+            return gone;
+        }
+        // The node that has recorded it gives it up at once, but the site may have restored it.
+        gone.difference(&self.archive.lost_in_store(ledger).unwrap_or_default())
     }
 
     fn segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Option<KnownSegment> {

@@ -65,7 +65,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     let FetchView { from_us, to_us, done, .. } = last.fetch;
     let path = format!("coverage?summary=1&from={}&to={}", in_query(from_us), in_query(to_us));
     let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &camera.path(&path))?.value;
-    let ok = done && last.recorded_s > 0.0 && last.lost.segments == 0;
+    let ok = done && last.recorded_s > 0.0 && last.lost.segments == 0 && last.unreadable.segments == 0;
     let text = describe(&camera, &last, coverage.spans.clone(), &clock);
     args.common.show(ok, &Fetched { progress: last, coverage }, &text)
 }
@@ -117,6 +117,12 @@ fn describe(
             "{camera}: incomplete: {count} segments fetched, {} ({}) are lost with the site's disk\n",
             last.lost.segments,
             human::bytes(last.lost.bytes)
+        ),
+        (true, count) if last.unreadable.segments > 0 => format!(
+            "{camera}: incomplete: {count} segments fetched; the site can't send {} more ({}), and the hub's object store, \
+             which has them, fails\n",
+            last.unreadable.segments,
+            human::bytes(last.unreadable.bytes)
         ),
         (true, 0) => format!("{camera}: the site has no footage of that time\n"),
         (true, count) => {
@@ -181,6 +187,11 @@ mod tests {
         assert!(
             unstored.contains("6 segments fetched, of which 6 are not in the hub's object store"),
             "{unstored}"
+        );
+        let unreadable = text_of(json!({"done": true, "held": none, "left": none, "unreadable": six}));
+        assert!(
+            unreadable.contains("incomplete: 0 segments fetched; the site can't send 6 more"),
+            "{unreadable}"
         );
         let none = text_of(
             json!({"done": true, "held": {"segments": 0, "bytes": 0}, "left": {"segments": 0, "bytes": 0}}),

@@ -132,6 +132,7 @@ mod status;
 mod stolen;
 mod store_buckets;
 mod store_keys;
+mod store_loss;
 mod store_moves;
 mod store_pruning;
 mod store_quotas;

@@ -15,9 +15,9 @@ use testbed::rig::{Daemon, StoreKind, TestStore, eventually};
 use wire::{StreamId, UnixMicros};
 
 const MOVE_MAX: Duration = Duration::from_secs(15);
-const NOTHING_LOST: &str = "Nothing that was acknowledged is lost";
+pub(super) const NOTHING_LOST: &str = "Nothing that was acknowledged is lost";
 
-type Period = (UnixMicros, UnixMicros);
+pub(super) type Period = (UnixMicros, UnixMicros);
 
 fn three_nodes(story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
     let layout = Layout { hubs: 3, sites: 1, ..Layout::default() };
@@ -25,7 +25,7 @@ fn three_nodes(story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
 }
 
 /// Returns the node that the site uploads to now.
-fn await_move(cluster: &Cluster, former: usize) -> anyhow::Result<usize> {
+pub(super) fn await_move(cluster: &Cluster, former: usize) -> anyhow::Result<usize> {
     eventually("the site uploads to another node", MOVE_MAX, || {
         let uplink = cluster.sites[0].get("/status")?["uplink"].clone();
         let at = uplink["hub"].as_str().and_then(|at| at.parse::<SocketAddr>().ok());
@@ -44,7 +44,7 @@ fn await_stored_footage(cluster: &Cluster, keeper: usize, seconds: f64) -> anyho
 }
 
 /// The node exports the whole period, as the camera has sent it.
-fn await_playable(cluster: &Cluster, hub: &Daemon, (from, to): Period) -> anyhow::Result<()> {
+pub(super) fn await_playable(cluster: &Cluster, hub: &Daemon, (from, to): Period) -> anyhow::Result<()> {
     let site = &cluster.sites[0];
     let path = format!("/sites/{}/cameras/{CAMERA}/export.mp4?from={}&to={}", site.name, from.0, to.0);
     let file = eventually(&format!("{} exports all of it", hub.name), PATIENCE, || {

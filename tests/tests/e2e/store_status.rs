@@ -8,7 +8,7 @@ use holdfast_tests::status::Hub;
 use serde_json::{Value, json};
 use testbed::rig::{Daemon, StoreKind, eventually};
 
-fn await_status(node: &Daemon, what: &str, holds: impl Fn(&Value) -> bool) -> anyhow::Result<Value> {
+pub(super) fn await_status(node: &Daemon, what: &str, holds: impl Fn(&Value) -> bool) -> anyhow::Result<Value> {
     eventually(&format!("{}: {what}", node.name), PATIENCE, || {
         let status = node.store_status()?;
         ensure!(holds(&status), "{status}");

@@ -63,6 +63,9 @@ pub struct FetchProgress {
     /// The part of `held` that isn't in the hub's object store yet. The fetch is done only after that.
     #[serde(default)]
     pub unstored: Amount,
+    /// What the site can't send again, while the object store that has it fails. The fetch is done without it.
+    #[serde(default)]
+    pub unreadable: Amount,
     pub recorded_s: f64,
     pub gaps_s: f64,
 }

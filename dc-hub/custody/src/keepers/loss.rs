@@ -19,20 +19,22 @@ pub struct Loss {
 }
 
 /// `complete_since` says since when a site still has all that it has recorded, `unstored_since` since when the node has footage of
-/// it that the store lacks.
+/// it that the store lacks. Unless `is_store_sound`, the node may have the last copy of stored footage too.
 pub fn lost_with(
     state: &ControlState,
     node: NodeId,
+    is_store_sound: bool,
     complete_since: impl Fn(&SiteId) -> Option<UnixMicros>,
     unstored_since: impl Fn(&SiteId) -> Option<UnixMicros>,
     findings: &BTreeMap<(SiteId, HoldId), HoldFinding>,
 ) -> Loss {
     let mut copied_holds = Vec::new();
     let host = state.host_of_node(node).map(|(host, _)| host);
-    let mut is_acknowledged_stored = state.store().is_some();
+    let mut is_acknowledged_stored = state.store().is_some() && is_store_sound;
     let sites = state.sites().iter().filter_map(|(name, site)| {
         let all = || FootagePeriod { from: unstored_since(name).unwrap_or(UnixMicros(0)), until: None };
         let period = site.elsewhere.get(&node).copied().or((site.vault == Some(node)).then(all))?;
+        let period = if is_store_sound { period } else { FootagePeriod { from: UnixMicros(0), ..period } };
         let mut lost = of_site(name, period, (!site.revoked).then(|| complete_since(name)));
         let held = site.holds.iter().filter(|(_, hold)| {
             hold.is_in_force()
@@ -47,7 +49,7 @@ pub fn lost_with(
                 false => copied_holds.push((name.clone(), *id)),
             }
         }
-        if let Some(store) = state.store() {
+        if let Some(store) = state.store().filter(|_| is_store_sound) {
             // Before that, nodes acknowledged what was on their own disks.
             let is_stored = period.from >= store.since;
             is_acknowledged_stored &= is_stored;

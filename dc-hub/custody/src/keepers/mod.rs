@@ -8,7 +8,7 @@
 //! | `inventory` | the keeper | learns what former keepers have, so that the site doesn't send it again |
 //! | `last_words` | every node | without an object store: what the other nodes have, for when one of them is dead |
 //! | `held` | every node | what keepers have found out about held footage |
-//! | `pull` | the keeper | gets one segment from a former keeper, for a site that asks for it |
+//! | `pull` | every node | gets one segment from another node, for a site that asks for it or while the store fails |
 //! | `periods` | the other nodes | keeps `SiteRecord::elsewhere` true |
 //! | `tails` | the other nodes | forgets or salvages the segments that were unfinished when a site moved |
 //! | `silent` | the keeper | salvages the unfinished segments of a recorder that is gone |
@@ -186,7 +186,7 @@ impl Keepers {
         }
         // No node could have an index so far.
         *self.watch.lock() = KeeperWatch::new(boot());
-        tokio::join!(moves::watch(self), moves::watch_loading(self), moves::propose(self, worker), unstored::run(self));
+        tokio::join!(moves::watch(self), moves::watch_loading(self), moves::propose(self, worker), unstored::run(self), pull::back_the_store(self));
     }
 
     /// Returns whether it was committed. It may have been refused: then the next look at the state tells what to do.
@@ -234,7 +234,14 @@ impl Keepers {
 
     /// Whether sites should offer what they have restored from the hub.
     pub fn wants_restored(&self) -> bool {
-        self.log.state().has_removed_nodes()
+        let state = self.log.state();
+        state.has_removed_nodes() || state.store().is_some_and(|store| store.replaced.is_some())
+    }
+
+    /// Why the hub's store may lack footage that was acknowledged. `None` also without a store.
+    pub async fn why_store_is_unsound(&self) -> Option<String> {
+        self.log.state().store()?;
+        self.storage.why_unsound().await
     }
 
     /// Whether every node tells the ledgers of cards from those of recorders.

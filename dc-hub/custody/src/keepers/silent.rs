@@ -72,6 +72,7 @@ impl Keepers {
         let archive = self.vault.archive();
         let Ok(Some(seq)) = archive.seq_of(&tail.ledger, tail.segment) else { return false };
         archive.ledger(&tail.ledger).is_some_and(|record| record.stored().contains(seq.0))
+            && archive.has_enough_of(&tail.ledger, seq)
     }
 
     /// The site, or the hub node whose standby has forwarded it.

@@ -10,7 +10,7 @@ use wire::UnixMicros;
 
 use super::{RETRY_INTERVAL, Storage};
 
-const FOLDER: &str = "clock";
+pub(super) const FOLDER: &str = "clock";
 const PROBE: &str = "clock/probe";
 const EVERY: Duration = Duration::from_secs(6 * 3600);
 

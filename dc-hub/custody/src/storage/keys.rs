@@ -32,7 +32,11 @@ pub fn open_keyring(
     let is_witness = state.nodes().get(&me).is_some_and(|node| node.role == NodeRole::Witness);
     let Some(record) = state.store().filter(|_| !is_witness) else { return Ok(None) };
     let keys = open_own(record, &identity.opening_key()).map_err(|error| error.to_string())?;
-    Ok(Keyring::new(record.installation.clone(), keys))
+    let replaced = |keyring: Keyring| match record.replaced {
+        Some(replaced) => keyring.replaced(replaced.generation, replaced.at),
+        None => keyring,
+    };
+    Ok(Keyring::new(record.installation.clone(), keys).map(replaced))
 }
 
 /// They are found by the public key, since a node has a new id after `dc-hub restore`.
@@ -75,12 +79,12 @@ pub(super) fn additions(
     Ok(commands)
 }
 
-/// Makes a hub key, which may be used once this returns: its copy for the recovery key has been read back from the store.
+/// Makes a hub key, which may be used once this returns: its copy for the recovery key has been read back from the store. The caller
+/// has checked that this is the right store.
 pub(super) async fn make_key(bucket: &Bucket, installation: &str, recovery_key: &str) -> Result<HubKey> {
     let key = HubKey::random();
     let (name, to) = (object_name(key.id), SealingKey::from_text(recovery_key)?);
     let sealed = KeyObject::write(installation, &key, &to)?;
-    bucket.check_marker(installation).await?;
     bucket.put(&name, sealed.clone().into()).await?;
     ensure!(
         bucket.get(&name).await? == sealed,
@@ -219,6 +223,7 @@ mod tests {
             holders: [(NodeId(1), seal_for("ours", &keys[..2], &node.sealing_key().to_text()).unwrap())]
                 .into(),
             requests: [].into(),
+            replaced: None,
         };
         assert_eq!(open_own(&record, &node).unwrap(), keys[..2]);
         assert!(open_own(&record, &other).is_err());
@@ -264,6 +269,7 @@ mod tests {
             keys: vec![all[0].id],
             holders: [].into(),
             requests: [].into(),
+            replaced: None,
         };
         for command in additions("ours", &all, 1, &recipients).unwrap() {
             let StoreKeyCommand::Rotate { after, key, holders } = command else { panic!("no rotation") };

@@ -10,6 +10,7 @@
 //! | `schedule` | which site is uploaded when, and how far the store is (pure) |
 //! | `following` | keeps this node's index equal to the store's |
 //! | `compression` | has index objects compressed once every node reads them |
+//! | `doubt` | notices that the store has gone back, and withdraws what a replaced one had |
 //! | [`upkeep`] | deletes what has expired, and repairs what is lost |
 //! | `protection` | in a bucket with versions: renews locks, and really removes what is deleted |
 //! | `passes` | how those two remember when they last ran |
@@ -20,6 +21,7 @@
 pub mod backups;
 pub mod clock;
 mod compression;
+mod doubt;
 mod following;
 mod keeping;
 pub mod key_service;
@@ -83,6 +85,10 @@ struct Shared {
     compared: tokio::sync::OnceCell<()>,
     upkeep: Mutex<upkeep::UpkeepStatus>,
     protection: Mutex<api::status::NodeProtection>,
+    doubts: Mutex<doubt::Doubts>,
+    /// That of the keys with which the store is open.
+    generation: watch::Sender<u32>,
+    is_backup_due: std::sync::atomic::AtomicBool,
 }
 
 #[derive(Default)]
@@ -116,6 +122,10 @@ impl Storage {
         });
         workers.keep_running("locks in the object store", storage.clone(), |storage, worker| {
             Box::pin(protection::run(storage, worker))
+        });
+        storage.relay.answer(doubt::SOUNDNESS, &storage, doubt::soundness);
+        workers.keep_running("newest objects in the store", storage.clone(), |storage, worker| {
+            Box::pin(doubt::watch(storage, worker))
         });
         storage
     }
@@ -168,6 +178,12 @@ impl Storage {
         }
         store.allow_pruning();
         write().await
+    }
+
+    /// Also those that are revoked or removed.
+    fn kept_sites(&self) -> Vec<SiteId> {
+        let state = self.log.state();
+        state.sites().keys().filter(|site| state.may_expire(site, self.relay.me())).cloned().collect()
     }
 
     fn upload_every(&self) -> Duration {

@@ -60,6 +60,7 @@ async fn open(storage: &Storage, open_bucket: &OpenBucket, has_keys: bool) -> an
     let keyring = keys::open_keyring(&storage.log.state(), config.control.node, &storage.identity);
     let keyring =
         keyring.map_err(anyhow::Error::msg)?.context("this node doesn't have the store's key yet")?;
+    let generation = keyring.generation();
     match storage.store() {
         Some(store) => store.set_keyring(keyring),
         None => {
@@ -74,6 +75,7 @@ async fn open(storage: &Storage, open_bucket: &OpenBucket, has_keys: bool) -> an
             storage.shared.store.send_replace(Some(store));
         }
     }
+    storage.shared.generation.send_if_modified(|known| std::mem::replace(known, generation) != generation);
     Ok(())
 }
 

@@ -30,6 +30,10 @@ pub struct Progress {
     pub received_bytes_per_s: f64,
     pub upload_every: Duration,
     pub requests: RequestCounts,
+    /// The generation of the store that `refilling_sites` takes into account.
+    pub generation: u32,
+    /// The sites whose index or files the store lacks since it was replaced or has gone back.
+    pub refilling_sites: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,6 +66,10 @@ impl Storage {
         let sites = || store.iter().flat_map(|store| state.sites().keys().map(move |site| (store, site)));
         let (totals, room_bytes) = (archive.store_totals(), self.vault.room_for_sites());
         let failure = self.failure();
+        let (generation, refilling_sites) = {
+            let doubts = self.shared.doubts.lock();
+            (doubts.generation, doubts.refilling_sites())
+        };
         let (schedule, index) = (self.shared.schedule.lock(), self.shared.index.lock());
         Progress {
             pending_bytes: totals.pending(),
@@ -76,6 +84,8 @@ impl Storage {
             received_bytes_per_s: schedule.received_bytes_per_s(),
             upload_every: self.upload_every(),
             requests: store.map(|store| store.bucket().requests()).unwrap_or_default(),
+            generation,
+            refilling_sites,
         }
     }
 

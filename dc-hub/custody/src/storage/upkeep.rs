@@ -9,6 +9,7 @@
 //! | `index_check`, `pack_check` | compare a site's objects with the index, and begin repairs |
 //! | `check` | both for one site, and the keys |
 //! | `scrub` | the daily check, and packs that readers suspect |
+//! | `refill` | the check of all sites after the store was replaced or has gone back |
 //! | `verification`, `http` | a check that an operator has asked for |
 
 mod check;
@@ -17,6 +18,7 @@ mod expiry;
 pub mod http;
 mod index_check;
 mod pack_check;
+mod refill;
 mod scrub;
 mod survey;
 mod tombstones;
@@ -79,6 +81,9 @@ impl Upkeep {
         workers.keep_running("scrub of the object store", upkeep.clone(), |upkeep, worker| {
             Box::pin(scrub::run(upkeep, worker))
         });
+        workers.keep_running("refill of the object store", upkeep.clone(), |upkeep, worker| {
+            Box::pin(refill::run(upkeep, worker))
+        });
         workers.keep_running("suspect packs", upkeep.clone(), |upkeep, worker| {
             Box::pin(scrub::check_suspects(upkeep, worker))
         });
@@ -94,12 +99,6 @@ impl Upkeep {
         let full =
             state.nodes().iter().filter(|(node, known)| known.can_store_footage() && **node != self.me());
         full.map(|(node, _)| *node).collect()
-    }
-
-    /// Also those that are revoked or removed.
-    fn kept_sites(&self) -> Vec<SiteId> {
-        let state = self.storage.log.state();
-        state.sites().keys().filter(|site| state.may_expire(site, self.me())).cloned().collect()
     }
 
     async fn in_archive<T: Send + 'static>(

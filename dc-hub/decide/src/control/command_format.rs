@@ -10,6 +10,7 @@ use super::format::LogFormat;
 use super::join::JoinCommand;
 use super::retention::RetentionScope;
 use super::storage::StorageCommand;
+use super::store_keys::StoreKeyCommand;
 use super::waits::WaitCommand;
 
 impl ControlCommand {
@@ -30,6 +31,7 @@ impl ControlCommand {
             Self::Review(_) => LogFormat::REVIEWS,
             Self::Cases(_) => LogFormat::CASES,
             Self::Updates(_) => LogFormat::UPDATES,
+            Self::StoreKeys(StoreKeyCommand::Replace { .. }) => LogFormat::STORE_REPLACEMENT,
             Self::StoreKeys(_) => LogFormat::OBJECT_STORE,
             Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,
             Self::Storage(StorageCommand::AddFetch { fetch, .. }) if fetch.stored => LogFormat::OBJECT_STORE,

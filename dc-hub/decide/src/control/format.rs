@@ -25,6 +25,8 @@ impl LogFormat {
     pub const ONE_HUB: Self = Self(3);
     /// The hub has an object store: its keys, the moves that it allows, and what is deleted from it.
     pub const OBJECT_STORE: Self = Self(4);
+    /// A lost object store can be replaced by an empty one.
+    pub const STORE_REPLACEMENT: Self = Self(11);
     /// The hub keeps the settings of its sites, and what it has told people about problems.
     pub const FLEET: Self = Self(5);
     /// Typed events: settings for motion, and streams whose footage is sent around events.

@@ -24,6 +24,25 @@ pub struct StoreRecord {
     pub holders: BTreeMap<NodeId, SealedKeys>,
     /// The public keys of nodes that wait for the hub keys.
     pub requests: BTreeMap<NodeId, String>,
+    /// The last time that a lost store was replaced by an empty one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced: Option<Replacement>,
+}
+
+/// Each replacement adds a hub key, so the key of a pack tells which store it was uploaded to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replacement {
+    /// The number of keys that the lost stores have had. The new store's marker states it.
+    pub generation: u32,
+    /// By the leader's clock.
+    pub at: UnixMicros,
+}
+
+impl StoreRecord {
+    /// 0 for the hub's first store.
+    pub fn generation(&self) -> u32 {
+        self.replaced.map_or(0, |replaced| replaced.generation)
+    }
 }
 
 /// All hub keys, for one node.
@@ -44,6 +63,8 @@ pub enum StoreKeyCommand {
     Grant { node: NodeId, newest: u64, keys: SealedKeys },
     /// Adds `key` after the key `after`. `holders` must be exactly the [recipients](super::ControlState::store_key_recipients).
     Rotate { after: u64, key: u64, holders: BTreeMap<NodeId, SealedKeys> },
+    /// Like `Rotate`, and gives up all that was stored with the earlier keys: the hub goes on in an empty store.
+    Replace { after: u64, key: u64, holders: BTreeMap<NodeId, SealedKeys> },
     /// Gives a node the keys that the recovery key has opened. `keys` begins with those that the log knows.
     Recover { node: NodeId, keys: Vec<u64>, sealed: SealedKeys },
 }

@@ -46,6 +46,7 @@ impl HubFetches {
         storage: Storage,
     ) -> Arc<Self> {
         let (log, relay) = (node.log.clone(), node.relay.clone());
+        requests.storage.get_or_init(|| storage.clone());
         let hub =
             Arc::new(Self { requests, sites, storage, log, relay, moving: tokio::sync::Mutex::default() });
         hub.follow_log();
@@ -185,6 +186,7 @@ impl HubFetches {
             left: Amount::default(),
             lost: Amount::default(),
             unstored: Amount::default(),
+            unreadable: Amount::default(),
             recorded_s: 0.0,
             gaps_s: 0.0,
         }))
@@ -221,6 +223,7 @@ impl HubFetches {
                 left: progress.missing_amount,
                 lost: progress.lost,
                 unstored: progress.unstored,
+                unreadable: progress.unreadable,
                 recorded_s: progress.totals.recorded.as_secs_f64(),
                 gaps_s: progress.totals.gaps.as_secs_f64(),
             })

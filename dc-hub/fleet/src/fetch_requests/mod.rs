@@ -4,6 +4,8 @@
 //! here, and in the hub's object store if it has one. When a site connects, missing segments are requested from it; the index tells which, since ledger
 //! entries are always replicated.
 //!
+//! While the object store fails, only files on this node count, so the site is also asked for stored footage.
+//!
 //! A request is first stored in a file of the node that takes it. In a hub of several nodes it moves from there into the
 //! control log as soon as that can take it: see `hub`.
 
@@ -14,12 +16,13 @@ mod progress;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use archive::coverage::Losses;
 use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, Result};
+use custody::storage::Storage;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::compat::Release;
@@ -40,7 +43,7 @@ const FETCHES_MAX: usize = 64;
 const IN_PROGRESS: SharedLimit = SharedLimit::new("fetches", FETCHES_MAX as u64);
 /// The longest range: 8,640 segments of ten seconds.
 pub const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
-/// Damaged segments that are requested at the beginning of a connection.
+/// The damaged segments of each ledger that are requested at a time, the newest first.
 const DAMAGED_MAX: usize = 1000;
 
 /// A requested range.
@@ -108,6 +111,8 @@ pub struct FetchRequests {
     askers: Mutex<BTreeMap<UnixMicros, String>>,
     limit: SharedLimit,
     changed: watch::Sender<u64>,
+    /// Set as soon as the node has one.
+    storage: OnceLock<Storage>,
 }
 
 /// Segments to request, by ledger.
@@ -134,6 +139,7 @@ impl FetchRequests {
             askers: Mutex::default(),
             limit: IN_PROGRESS,
             changed: watch::Sender::default(),
+            storage: OnceLock::new(),
         }
     }
 
@@ -246,7 +252,7 @@ impl FetchRequests {
     /// The segments to request from a site, at the beginning of a connection and after new requests. Reads
     /// the index.
     pub fn wanted(&self, site: &SiteId) -> Result<SegmentsToFetch> {
-        let mut wanted = self.damaged(site)?;
+        let mut wanted = self.damaged(site);
         for fetch in self.pending(site) {
             for (ledger, seq) in self.progress(&fetch, None, Losses::default())?.missing {
                 wanted.entry(ledger).or_default().insert_one(seq.0);
@@ -283,7 +289,23 @@ impl FetchRequests {
         losses: Losses,
     ) -> Result<FetchProgress> {
         let replicate = self.policies.replicate(&fetch.site, &fetch.stream);
-        let look = progress::measure(&self.archive, &*self.tails, fetch, replicate, late, losses)?;
+        let is_store_unreadable = self.storage.get().is_some_and(Storage::is_unreadable);
+        let look = progress::measure(
+            &self.archive,
+            &*self.tails,
+            fetch,
+            replicate,
+            late,
+            losses,
+            is_store_unreadable,
+        )?;
+        let is_dry_run = fetch.id == 0;
+        for (ledger, seqs) in look.needed_here.iter().filter(|_| !is_dry_run && !fetch.done) {
+            // The store may have failed after the site was asked.
+            if self.archive.pin(ledger, seqs) {
+                self.changed.send_modify(|changes| *changes += 1);
+            }
+        }
         if look.is_over() {
             self.mark_done(fetch);
         }
@@ -307,18 +329,19 @@ impl FetchRequests {
     }
 
     /// Damaged segments of streams that are replicated on demand only: the site may still have them.
-    fn damaged(&self, site: &SiteId) -> Result<SegmentsToFetch> {
-        let mut wanted = SegmentsToFetch::new();
-        for placed in self.archive.damaged(None, DAMAGED_MAX)? {
-            let theirs =
-                |record: &archive::LedgerRecord| record.site == site.as_str() && record.is_recorded_by_site();
-            let on_demand =
-                self.policies.replicate(site, &placed.ledger.stream).announced() == ReplicationMode::OnDemand;
-            if on_demand && self.archive.ledger(&placed.ledger).is_some_and(|record| theirs(&record)) {
-                wanted.entry(placed.ledger).or_default().insert_one(placed.seq.0);
-            }
+    fn damaged(&self, site: &SiteId) -> SegmentsToFetch {
+        let mut damaged = self.archive.map_site_ledgers(site, |ledger, record| {
+            (record.is_recorded_by_site() && !record.damaged_ranges.is_empty())
+                .then(|| (ledger.clone(), record.damaged()))
+        });
+        damaged.retain(|(ledger, _)| {
+            self.policies.replicate(site, &ledger.stream).announced() == ReplicationMode::OnDemand
+        });
+        for (_, seqs) in &mut damaged {
+            let left_out = seqs.values().nth_back(DAMAGED_MAX).map_or(0, |seq| seq + 1);
+            seqs.remove(0..left_out);
         }
-        Ok(wanted)
+        damaged.into_iter().collect()
     }
 
     /// A site's requests that aren't done.

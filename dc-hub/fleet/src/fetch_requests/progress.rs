@@ -9,7 +9,7 @@ use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, Result, StoredEntry};
 use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, UnixMicros};
 
-use super::FetchRequestRecord;
+use super::{FetchRequestRecord, SegmentsToFetch};
 
 /// The progress of a fetch request.
 #[derive(Clone, Debug)]
@@ -21,6 +21,10 @@ pub struct FetchProgress {
     pub lost: Amount,
     /// The part of `held` that the hub's object store lacks, if there is one.
     pub unstored: Amount,
+    /// Segments that only the object store has, while it fails.
+    pub unreadable: Amount,
+    /// While the object store fails: the stored segments that have a file here, or that the site can send again.
+    pub needed_here: SegmentsToFetch,
     /// The missing segments. Lost ones are among them, since the site's disk may come back.
     pub missing: Vec<(LedgerId, Seq)>,
     /// The site may still send entries for the range, or its partner footage.
@@ -31,12 +35,15 @@ pub struct FetchProgress {
 impl FetchProgress {
     /// Whether everything that the site has of the range is here, and in the object store if there is one.
     pub fn is_over(&self) -> bool {
-        self.missing.is_empty() && !self.pending && self.unstored.segments == 0
+        self.missing.is_empty()
+            && !self.pending
+            && self.unstored.segments == 0
+            && self.unreadable.segments == 0
     }
 
-    /// Whether only lost segments keep it from being over.
+    /// Whether only lost and unreadable segments keep it from being over.
     pub fn lacks_only_what_is_lost(&self) -> bool {
-        self.lost.segments > 0
+        self.lost.segments + self.unreadable.segments > 0
             && self.missing_amount.segments == 0
             && !self.pending
             && self.unstored.segments == 0
@@ -50,6 +57,7 @@ pub(super) fn measure(
     replicate: ReplicationMode,
     late: Option<String>,
     losses: Losses,
+    is_store_unreadable: bool,
 ) -> Result<FetchProgress> {
     let &FetchRequestRecord { ref site, ref stream, from, to, .. } = fetch;
     let (mut held, mut left, mut missing) = (Amount::default(), Amount::default(), Vec::new());
@@ -69,11 +77,35 @@ pub(super) fn measure(
             && (one.held || !(one.gone || is_site_away || is_lost(one)))
     });
     let mut awaits_partner = false;
+    let mut unreadable = Amount::default();
+    let mut needed_here = SegmentsToFetch::new();
+    let deleted = match is_store_unreadable {
+        true => archive.deleted_somewhere((site, stream), from..to, &entries)?,
+        false => BTreeMap::new(),
+    };
+    let is_at_site = |one: &StoredEntry| {
+        let is_deleted = deleted.get(&one.ledger).is_some_and(|seqs| seqs.contains(one.seq.0));
+        let is_own = archive.map_ledger(&one.ledger, |record| record.is_recorded_by_site()) == Some(true);
+        is_own && !is_deleted && !is_lost(one) && replicate != ReplicationMode::Never
+    };
     for located in &entries {
         let Some(segment) = located.entry.segment().filter(|_| is_within(located, (from, to))) else {
             continue;
         };
         let record = || archive.ledger(&located.ledger);
+        if located.held && is_store_unreadable {
+            let has_file = archive.has_file(&located.ledger, located.seq);
+            if !has_file && !is_at_site(located) {
+                unreadable += segment.bytes;
+                continue;
+            }
+            needed_here.entry(located.ledger.clone()).or_default().insert_one(located.seq.0);
+            if !has_file {
+                left += segment.bytes;
+                missing.push((located.ledger.clone(), located.seq));
+                continue;
+            }
+        }
         if located.held || record().is_some_and(|record| record.elsewhere().contains(located.seq.0)) {
             held += segment.bytes;
             let of_ledger = || record().map(|record| record.stored()).unwrap_or_default();
@@ -114,7 +146,17 @@ pub(super) fn measure(
     let spans = timeline(archive, tails, (site, stream), (from, to), present)?.spans;
     let open = |state| matches!(state, CoverageState::Pending | CoverageState::Tail | CoverageState::Future);
     let pending = awaits_partner || spans.iter().any(|span| open(span.what.state()));
-    Ok(FetchProgress { held, missing_amount: left, lost, unstored, missing, pending, totals: totals(&spans) })
+    Ok(FetchProgress {
+        held,
+        missing_amount: left,
+        lost,
+        unstored,
+        unreadable,
+        needed_here,
+        missing,
+        pending,
+        totals: totals(&spans),
+    })
 }
 
 fn micros_within(located: &StoredEntry, (from, to): (UnixMicros, UnixMicros)) -> std::ops::Range<u64> {

@@ -33,6 +33,15 @@ pub(super) async fn prepare(peer: &SiteConnection) -> anyhow::Result<BoxFuture<'
     Ok(keepers.until_session_is_outdated(&peer.site).boxed())
 }
 
+/// Before any sender is told what is here: withdraws what was acknowledged in a store that has been replaced. Returns a future that
+/// ends at the next replacement.
+pub(super) async fn withdraw(peer: &SiteConnection) -> anyhow::Result<BoxFuture<'static, ()>> {
+    let Some(storage) = &peer.downlink.storage else { return Ok(std::future::pending().boxed()) };
+    let replaced = storage.until_replaced();
+    storage.withdraw(&peer.site).await?;
+    Ok(replaced.boxed())
+}
+
 /// What the sender may do with a ledger that it has offered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Claim {
@@ -63,6 +72,8 @@ pub(super) async fn claim(
         return Err(ArchiveError::NotTheirs(ledger.clone()).into());
     }
     vault.claim_copy(&peer.site, UNKNOWN_HOST, ledger, state).await?;
-    let is_open = |record: archive::LedgerRecord| record.is_written_here() || !record.ended;
+    let is_wanted_back = !vault.archive().lost_in_store(ledger)?.is_empty();
+    let is_open =
+        |record: archive::LedgerRecord| (record.is_written_here() && !is_wanted_back) || !record.ended;
     Ok(if vault.archive().ledger(ledger).is_some_and(is_open) { Claim::Compare } else { Claim::Send })
 }

@@ -76,6 +76,8 @@ impl HubView {
             expiry: upkeep.expiry,
             verification: upkeep.verification,
             lost_objects: upkeep.lost_objects,
+            generation: progress.generation,
+            refilling_sites: progress.refilling_sites,
             protection: Some(storage.protection()),
         })
     }

@@ -83,6 +83,13 @@ pub struct RequestCounts {
 struct Marker {
     format: u32,
     installation: String,
+    /// Higher in a store that has replaced a lost one.
+    #[serde(default, skip_serializing_if = "is_first")]
+    generation: u32,
+}
+
+fn is_first(generation: &u32) -> bool {
+    *generation == 0
 }
 
 impl Marker {
@@ -314,32 +321,48 @@ impl Bucket {
         Ok(marker)
     }
 
+    /// Accepts any store of the installation, also one that was given up.
     pub async fn check_marker(&self, installation: &str) -> Result<(), StoreError> {
-        self.index_encoding(installation).await.map(drop)
+        self.check_marker_of(installation, 0).await.map(drop)
     }
 
-    /// Checks the marker, and returns the best encoding that its format allows.
-    pub async fn index_encoding(&self, installation: &str) -> Result<IndexEncoding, StoreError> {
+    /// Checks the marker, and returns the best encoding that its format allows. A later generation is accepted, since a node may be
+    /// behind the control log, and the log may have been restored.
+    pub async fn check_marker_of(&self, installation: &str, generation: u32) -> Result<IndexEncoding, StoreError> {
+        let marker = self.marker_of(installation).await?;
+        if marker.generation < generation {
+            return Err(StoreError::GivenUp { store: self.url().to_owned() });
+        }
+        Ok(if marker.format < COMPRESSED_FORMAT { IndexEncoding::Plain } else { IndexEncoding::Compressed })
+    }
+
+    async fn marker_of(&self, installation: &str) -> Result<Marker, StoreError> {
         let marker = self.marker().await?;
         if marker.installation != installation {
             let theirs = failure::shown(&marker.installation);
             return Err(StoreError::OtherInstallation { store: self.url().to_owned(), theirs });
         }
-        Ok(if marker.format < COMPRESSED_FORMAT { IndexEncoding::Plain } else { IndexEncoding::Compressed })
+        Ok(marker)
+    }
+
+    /// For a hub's first store.
+    pub async fn write_marker(&self, installation: &str) -> Result<(), StoreError> {
+        self.write_marker_of(installation, 0).await
     }
 
     /// Replaces any other marker, so the caller must have looked first.
-    pub async fn write_marker(&self, installation: &str) -> Result<(), StoreError> {
-        let marker = Marker { format: FIRST_FORMAT, installation: installation.to_owned() };
+    pub async fn write_marker_of(&self, installation: &str, generation: u32) -> Result<(), StoreError> {
+        let marker = Marker { format: FIRST_FORMAT, installation: installation.to_owned(), generation };
         self.put(MARKER, marker.to_bytes()).await
     }
 
     /// Allows compressed index objects. From then on, releases up to 0.5.0 refuse the store and ask for an update.
     pub async fn raise_marker(&self, installation: &str) -> Result<(), StoreError> {
-        if self.index_encoding(installation).await? == IndexEncoding::Compressed {
+        let marker = self.marker_of(installation).await?;
+        if marker.format >= COMPRESSED_FORMAT {
             return Ok(());
         }
-        let marker = Marker { format: COMPRESSED_FORMAT, installation: installation.to_owned() }.to_bytes();
+        let marker = Marker { format: COMPRESSED_FORMAT, ..marker }.to_bytes();
         if self.is_s3() {
             // This way it gets its checksum and its lock.
             return self.put(MARKER, marker).await;

@@ -25,6 +25,7 @@ pub(super) struct NodeLoss {
     periods: BTreeMap<SiteId, losses::NodeLoss>,
     is_acknowledged_stored: bool,
     copied_holds: Vec<(SiteId, HoldId)>,
+    why_store_is_unsound: Option<String>,
     /// The ids of their exports.
     cases: Vec<String>,
     sites_kept: usize,
@@ -192,17 +193,22 @@ impl Quorum {
         }
     }
 
-    pub(super) fn loss_of(&self, node: NodeId) -> NodeLoss {
+    pub(super) async fn loss_of(&self, node: NodeId) -> NodeLoss {
+        let why_store_is_unsound = match &self.keepers {
+            Some(keepers) => keepers.why_store_is_unsound().await,
+            None => None,
+        };
         let state = self.log().state();
         let unstored_since = |site: &SiteId| self.keepers.as_ref()?.unstored_since(node, site);
         let findings = self.keepers().map(|keepers| keepers.hold_findings(&state)).unwrap_or_default();
         let lost =
-            loss::lost_with(&state, node, |site| self.sites.complete_since(site), unstored_since, &findings);
+            loss::lost_with(&state, node, why_store_is_unsound.is_none(), |site| self.sites.complete_since(site), unstored_since, &findings);
         NodeLoss {
             footage: lost.sites,
             periods: self.keepers().map(|keepers| keepers.periods_lost_with(node)).unwrap_or_default(),
             is_acknowledged_stored: lost.is_acknowledged_stored,
             copied_holds: lost.copied_holds,
+            why_store_is_unsound,
             cases: self.keepers().map(|keepers| keepers.cases_only_on(node)).unwrap_or_default(),
             sites_kept: state
                 .sites()
@@ -246,7 +252,11 @@ impl Quorum {
             );
         }
         says += &loss.about_holds();
-        if loss.is_acknowledged_stored {
+        if let Some(why) = &loss.why_store_is_unsound {
+            says += &format!(
+                ". The object store may lack acknowledged footage ({why}), and this node may have the last copy of it"
+            );
+        } else if loss.is_acknowledged_stored {
             says += match loss.cases.is_empty() {
                 true => ". Nothing that was acknowledged is lost: it is in the store",
                 false => ". The footage that was acknowledged is in the store",

@@ -86,7 +86,7 @@ impl Quorum {
                 self.wait_for_majority().await.map_err(MembershipChangeError::NotDone)?;
                 let (mut says, after) = (
                     format!("{name} is not a voter any more; its id can't be used again"),
-                    self.loss_of(node),
+                    self.loss_of(node).await,
                 );
                 if !body.dry_run {
                     self.remove_voter(node, two).await?;
@@ -97,7 +97,10 @@ impl Quorum {
                 says
             }
             NodeRequest::Revoke { name, lost } => {
-                let after = self.member_named(&name).ok().map(|node| (node, self.loss_of(node)));
+                let after = match self.member_named(&name).ok() {
+                    Some(node) => Some((node, self.loss_of(node).await)),
+                    None => None,
+                };
                 let mut says = self.revoke(&name, lost, body.dry_run).await?;
                 if let Some((node, after)) = after {
                     says += &self.conclude_loss(node, &after, body.dry_run).await;

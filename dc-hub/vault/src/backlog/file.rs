@@ -48,7 +48,7 @@ impl IncomingFile {
         let is_begun = segment.recovered_from.is_some() || vault.journal().contains(ledger, number);
         // Such a file wouldn't be kept. The journal's way acknowledges it nevertheless.
         let is_settled =
-            |record: LedgerRecord| record.held().contains(seq.0) || record.expired().contains(seq.0);
+            |record: LedgerRecord| archive.has_enough_of(ledger, seq) || record.expired().contains(seq.0);
         if is_begun || part_count(segment) > PARTS_MAX || archive.ledger(ledger).is_none_or(is_settled) {
             return Ok(None);
         }

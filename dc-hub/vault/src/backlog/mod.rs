@@ -160,7 +160,7 @@ async fn receive(
 async fn commit(vault: &Vault, mut file: IncomingFile) -> Result<Option<IncomingFile>, ArchiveError> {
     let _alone = vault.lock_segment(&file.ledger, file.number).await;
     // Another sender may have been faster.
-    if vault.archive().holds(&file.ledger, file.seq) {
+    if vault.archive().has_enough_of(&file.ledger, file.seq) {
         return vault.work_on_file(move || drop(file)).await.map(|()| None);
     }
     let Err(error) = vault.commit_file(&file.ledger, file.seq, &file.path).await else {

@@ -13,6 +13,8 @@ const SEGMENT_S: f64 = 10.0;
 const SCRUBBED_SHARE: f64 = 0.001;
 /// One with the tombstones, and one once the packs are deleted.
 const INDEX_OBJECTS_PER_EXPIRY: f64 = 2.0;
+/// Every 10 s, a full node looks for the marker, its newest index object and one pack.
+const LOOKS_OF_A_NODE: f64 = 3.0 * MONTH_S / 10.0;
 pub(super) const GB: f64 = 1e9;
 const MILLION: f64 = 1e6;
 
@@ -116,6 +118,8 @@ impl Installation {
                 add(&mut usage.stored_bytes, all * streams.bytes_per_s * kept_s);
                 add(&mut usage.uploaded_bytes, all * streams.bytes_per_s * MONTH_S);
                 add(&mut usage.puts, packs);
+                // Each is looked for once more, in case the store has gone back.
+                add(&mut usage.gets, packs);
                 if let Some(lock) = self.lock {
                     add(&mut usage.lock_renewals, packs * lock.renewals(kept_s, streams.kept.is_some()));
                     match (streams.kept, lock.past_retention) {
@@ -152,9 +156,10 @@ impl Installation {
             let renewals = self.lock.map_or(0.0, |lock| lock.renewals(longest_s.fold(0.0, f64::max), false));
             add(&mut usage.lock_renewals, count * index_objects * renewals);
             add(&mut usage.lists, count * uploads * nodes);
-            // holdfast.json is checked before and after each index object, and each other node reads it.
-            add(&mut usage.gets, count * index_objects * (2.0 + nodes - 1.0));
+            // holdfast.json is checked before and after each index object, and each node reads it.
+            add(&mut usage.gets, count * index_objects * (2.0 + nodes));
         }
+        add(&mut usage.gets, nodes * LOOKS_OF_A_NODE);
         usage.puts = usage.puts.saturating_add(usage.lock_renewals);
         let read_bytes = self.read_bytes + usage.stored_bytes as f64 * SCRUBBED_SHARE;
         add(&mut usage.read_bytes, read_bytes);
@@ -268,7 +273,8 @@ mod tests {
     fn viewers_and_the_scrub_read_by_segments() {
         let quiet = shops(1, 2.0, MONTH).usage();
         let watched = Installation { read_bytes: 25.0 * GB, ..shops(1, 2.0, MONTH) }.usage();
-        assert_eq!((quiet.read_bytes, quiet.gets), (7_776_000_000, 4 * (21_600 + 8640) + 3110));
+        let others = 5 * (21_600 + 8640) + 12 * 21_600 + 3 * 777_600;
+        assert_eq!((quiet.read_bytes, quiet.gets), (7_776_000_000, others + 3110));
         assert_eq!(watched.gets - quiet.gets, 10_000);
     }
 }

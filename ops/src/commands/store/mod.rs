@@ -1,6 +1,7 @@
 //! `holdfast store`.
 
 pub(super) mod keys;
+mod replace;
 pub(super) mod status;
 mod verify;
 
@@ -14,6 +15,8 @@ pub enum StoreCommand {
     RotateKey(CommonArgs),
     /// Give the hub its keys again, after all its full nodes have lost their private keys
     Unlock(keys::UnlockArgs),
+    /// Go on in an empty store after the hub's own is lost for good, and refill it from nodes and sites
+    Replace(replace::Args),
     /// Show up to when footage is in the object store, and how long the nodes could do without it
     Status(status::Args),
     /// Look for objects that are missing from the store or damaged, and repair them from nodes and sites
@@ -25,6 +28,7 @@ pub fn run(command: &StoreCommand) -> anyhow::Result<bool> {
         StoreCommand::Init(args) => args.run(),
         StoreCommand::RotateKey(args) => keys::rotate(args),
         StoreCommand::Unlock(args) => args.run(),
+        StoreCommand::Replace(args) => replace::run(args),
         StoreCommand::Status(args) => status::run(args),
         StoreCommand::Verify(args) => verify::run(args),
     }

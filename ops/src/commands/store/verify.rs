@@ -83,6 +83,16 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     Ok(ok)
 }
 
+/// Compares the listings of all sites, and waits that long for what is missing.
+pub(super) fn compare_all(client: &Client, patience: Duration) -> anyhow::Result<Verification> {
+    let request = NewVerification {
+        sample_percent: Some(0.0),
+        patience_s: Some(patience.as_secs()),
+        ..NewVerification::default()
+    };
+    wait(client, client.call::<Verification>(Method::POST, PATH, Some(&request))?.typed)
+}
+
 fn wait(client: &Client, mut run: Verification) -> anyhow::Result<Verification> {
     let (mut last_answer, mut last_message) = (wire::clock::now(), wire::clock::now());
     while run.stage != VerificationStage::Ended {
@@ -140,7 +150,7 @@ fn summary(run: &Verification) -> String {
     parts.join("; ")
 }
 
-fn describe(run: &Verification, clock: &Clock, colours: bool) -> String {
+pub(super) fn describe(run: &Verification, clock: &Clock, colours: bool) -> String {
     let mut text = summary(run) + "\n";
     if !run.findings.is_empty() {
         let mut table = Table::with_heading(&["STATE", "SITE", "LACKING FOOTAGE", "OBJECT", "DETAIL"]);

@@ -26,6 +26,8 @@ pub(super) struct Survey {
     /// The disks in use. If they change, everything is read again.
     disks: Vec<DiskNumber>,
     evicts: bool,
+    /// The files that aren't evicted. If they change, everything is read again.
+    pins: BTreeMap<LedgerId, RangeSet>,
     owed: OwedEntries,
     /// Files without entries, while the index is being rebuilt.
     pub(super) unindexed: Unindexed,
@@ -62,8 +64,11 @@ impl Survey {
         look: &SurveyContext<'_>,
     ) -> Result<(Vec<Segment>, BTreeMap<CameraKey, u64>)> {
         let in_force = look.rules.holds.iter().filter(|hold| hold.is_in_force(look.now));
-        if !in_force.clone().eq(&self.holds) || look.disks != self.disks || look.evicts != self.evicts {
+        let pins = look.archive.pins();
+        let evicts_otherwise = look.evicts != self.evicts || pins != self.pins;
+        if !in_force.clone().eq(&self.holds) || look.disks != self.disks || evicts_otherwise {
             self.evicts = look.evicts;
+            self.pins = pins;
             self.holds = in_force.cloned().collect();
             self.disks = look.disks.to_vec();
             self.ledgers.clear();
@@ -164,7 +169,7 @@ impl Survey {
             return Ok(());
         }
         let ((on_disk, acked), withheld) =
-            (candidates(look, record), is_withheld(look, &ledger, record.is_from_local_standby()));
+            (candidates(look, &ledger, record), is_withheld(look, &ledger, record.is_from_local_standby()));
         if self.ledgers.get(&ledger).is_some_and(|seen| seen.dating != dating) {
             self.ledgers.remove(&ledger); // holds may keep other segments now
         }
@@ -191,9 +196,12 @@ impl Survey {
 }
 
 /// The entries that may be freed, and those that are acknowledged.
-fn candidates(look: &SurveyContext<'_>, record: &LedgerRecord) -> (RangeSet, RangeSet) {
+fn candidates(look: &SurveyContext<'_>, ledger: &LedgerId, record: &LedgerRecord) -> (RangeSet, RangeSet) {
     match look.evicts {
-        true => (record.stored().difference(&record.evicted()), record.stored()),
+        true => (
+            record.stored().difference(&record.evicted()).difference(&look.archive.pinned(ledger)),
+            record.stored(),
+        ),
         false => (record.held(), record.acked()),
     }
 }
@@ -216,7 +224,7 @@ fn read_oldest(
     mut passed: Skipped,
 ) -> Result<LedgerSurvey> {
     let ((on_disk, acked), withheld) =
-        (candidates(look, record), is_withheld(look, ledger, record.is_from_local_standby()));
+        (candidates(look, ledger, record), is_withheld(look, ledger, record.is_from_local_standby()));
     let to_send = if withheld { look.rules.owed.of(ledger).intersection(&on_disk) } else { on_disk.clone() };
     let unacked = to_send.difference(&acked);
     // Each by itself, or footage that is dated in the future would keep all that follows from expiring.

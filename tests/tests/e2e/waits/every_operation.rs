@@ -210,6 +210,7 @@ fn store(sweep: &mut Sweep) {
     sweep.refuses("rotateStoreKey", nothing, "5 keys within a day");
     sweep.refuses("initStore", &json!({ "recovery_public_key": "a".repeat(43) }), "recovery");
     sweep.refuses("unlockStore", &json!({ "recovery_key": "guessed" }), "the text");
+    sweep.refuses("replaceStore", &json!({ "recovery_key": "guessed" }), "as root on a hub node");
     sweep.refuses("initEncryption", &json!({ "key": "a".repeat(64) }), "doesn't name this recovery key");
     sweep.refuses("confirmAddresses", &json!({ "sites": { "shop-1": "guessed" } }), "doesn't wait");
     sweep.does("verifyStore", &json!({ "accept_loss": true, "sample_percent": 100, "patience_s": 1 }));

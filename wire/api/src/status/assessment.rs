@@ -235,7 +235,7 @@ impl ProblemKind {
             Self::StoreFailing => (
                 Warning,
                 "Nothing new is acknowledged, so sites keep their footage. Footage that is only in the store may not play.",
-                "Remove the cause. Uploads then continue by themselves.",
+                "Remove the cause. Uploads then continue by themselves. If the store is lost for good, see `holdfast store replace`.",
             ),
             Self::StoreBehind => (
                 Warning,

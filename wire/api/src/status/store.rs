@@ -107,6 +107,12 @@ pub struct NodeStore {
     pub verification: StoreJob,
     /// Objects that are missing or damaged, and of which no copy was found.
     pub lost_objects: u64,
+    /// It rises whenever the node has learnt that a lost store was replaced. 0 for the hub's first store.
+    #[serde(default)]
+    pub generation: u32,
+    /// After the store was replaced or has gone back: the sites whose index or files this node has yet to upload again.
+    #[serde(default)]
+    pub refilling_sites: u64,
     /// Absent at a node of an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protection: Option<NodeProtection>,

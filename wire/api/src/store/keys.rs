@@ -27,4 +27,6 @@ pub struct StoreKeyInfo {
     pub key: Option<String>,
     /// The nodes that have the hub keys.
     pub nodes: Vec<String>,
+    /// It rises whenever a lost store is replaced. 0 for the hub's first store.
+    pub generation: u32,
 }

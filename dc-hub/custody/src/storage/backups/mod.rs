@@ -191,7 +191,8 @@ impl Backups {
         let began = wire::clock::wall();
         let (at, state, config) = (wire::clock::now(), self.log.state(), self.config.now());
         let mut now = Saved { at, state, config, flaw: None, pause: Duration::ZERO };
-        if saved.as_ref().is_none_or(|saved| is_due(saved, &now)) {
+        let is_doubted = self.storage.shared.is_backup_due.swap(false, std::sync::atomic::Ordering::Relaxed);
+        if is_doubted || saved.as_ref().is_none_or(|saved| is_due(saved, &now)) {
             *audit_copied = None;
             *saved = None;
             self.back_up(store, &mut now, began).await?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::Right;
+use access::{Caller, Right};
 use api::Outcome;
 use api::store::{NewStore, StoreKeyInfo, StoreUnlock};
 use axum::extract::{Query, State};
@@ -22,6 +22,7 @@ pub fn routes() -> OpenApiRouter<Arc<KeyService>> {
         .routes(needs(Right::Administer, Reach::AllSites, routes!(init_store)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(rotate_store_key)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(unlock_store)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(replace_store)))
 }
 
 /// Begin to use the object store
@@ -70,6 +71,35 @@ async fn rotate_store_key(State(service): State<Arc<KeyService>>) -> Done {
 )]
 async fn unlock_store(State(service): State<Arc<KeyService>>, Json(unlock): Json<StoreUnlock>) -> Done {
     ask(&service, Request::Unlock(unlock)).await.map(audited)
+}
+
+/// Go on in an empty object store, after the hub's own was lost
+///
+/// Only root on a node may do that. Every full node that is up must name the same empty store in `[store]`. The hub withdraws its
+/// acknowledgements, refuses the old store from then on, and refills the new one from its nodes and sites. Repeating the request
+/// changes nothing.
+#[utoipa::path(
+    post,
+    path = "/store/replace",
+    tag = "hub",
+    params(DryRun),
+    request_body = StoreUnlock,
+    responses((status = 200, body = Outcome<StoreKeyInfo>)),
+)]
+async fn replace_store(
+    State(service): State<Arc<KeyService>>,
+    Extension(caller): Extension<Caller>,
+    Query(dry_run): Query<DryRun>,
+    Json(proof): Json<StoreUnlock>,
+) -> Done {
+    if !caller.is_local() {
+        let detail = "this gives up all stored footage, so no account or API token may do it: run `holdfast store replace` \
+                      as root on a hub node";
+        return Err(ApiError::new(ErrorKind::Forbidden, detail));
+    }
+    let Outcome { result, message } =
+        ask(&service, Request::Replace { proof, dry_run: dry_run.is_set() }).await?;
+    Ok(dry_run.outcome(result, message))
 }
 
 async fn ask(service: &KeyService, request: Request) -> Result<Outcome<StoreKeyInfo>, ApiError> {

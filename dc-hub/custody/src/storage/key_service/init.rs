@@ -29,9 +29,19 @@ struct NodeDescription {
 
 /// What a node must find in its store, if that is the same one.
 #[derive(Clone, Serialize, Deserialize)]
-struct Trial {
-    installation: String,
-    key: u64,
+pub(super) struct Trial {
+    pub(super) installation: String,
+    pub(super) key: u64,
+    /// The store that replaces a lost one gets its marker last.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_unmarked: bool,
+}
+
+/// What a full node that is down means for a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DownNodes {
+    Refuse,
+    Skip,
 }
 
 impl KeyService {
@@ -55,7 +65,7 @@ impl KeyService {
                 record.recovery_key == recovery_key,
                 "this hub has a store already, with another recovery key. That key stays valid, and can't be replaced"
             );
-            if let Err(error) = bucket.check_marker(&record.installation).await {
+            if let Err(error) = bucket.check_marker_of(&record.installation, record.generation()).await {
                 let is_repairable = matches!(
                     error,
                     StoreError::NoMarker { .. }
@@ -68,7 +78,7 @@ impl KeyService {
                 if dry_run {
                     return Ok(format!("write {MARKER} in the store {url} again"));
                 }
-                bucket.write_marker(&record.installation).await?;
+                bucket.write_marker_of(&record.installation, record.generation()).await?;
                 tracing::warn!(url, %error, "wrote the store's marker again");
                 return Ok(format!(
                     "The store {url} has this hub's keys, so its {MARKER} was written again."
@@ -79,7 +89,7 @@ impl KeyService {
         let lineage =
             state.lineage().context("the hub's nodes haven't formed a cluster yet: start all of them")?;
         let installation = format!("{:016x}", lineage.0);
-        let nodes = self.describe_all(url).await?;
+        let nodes = self.describe_all(url, DownNodes::Refuse).await?;
         let has_marker = check_unused(&bucket, &installation).await?;
         if dry_run {
             return Ok(format!("use the store {url}"));
@@ -94,17 +104,13 @@ impl KeyService {
         let own = protection::describe(self.config.now().store.as_ref(), Some(tried), &state);
         let found = StoreProtection::of(&[(&self.name(), Some(&own))], None);
         let key = keys::make_key(&bucket, &installation, &recovery_key).await?;
-        let trial = Trial { installation: installation.clone(), key: key.id };
-        let tried = self.relay.ask_all(nodes.keys().copied().collect(), TRY, &trial).await;
-        if let Some((node, Err(error))) = tried.into_iter().find(|(_, tried)| tried.is_err()) {
-            let _ = bucket.delete(&keys::object_name(key.id)).await; // one that stays does no harm
-            let name = self.relay.label(node);
-            return Err(error).context(format!("{name} can't use the same store as {}", self.name()));
-        }
+        let id = key.id;
+        let trial = Trial { installation: installation.clone(), key: id, is_unmarked: false };
+        self.try_everywhere(&bucket, nodes.keys().copied().collect(), &trial).await?;
         let key = [key];
         let seal = |(node, to): (NodeId, String)| Ok((node, keys::seal_for(&installation, &key, &to)?));
         let holders = nodes.into_iter().map(seal).collect::<Result<_>>()?;
-        self.commit(StoreKeyCommand::Init { installation, recovery_key, key: trial.key, holders }).await?;
+        self.commit(StoreKeyCommand::Init { installation, recovery_key, key: id, holders }).await?;
         tracing::info!(url, "the hub has a store now");
         let done = format!("The hub uses the store {url} from now on, and uploads the footage that it has.");
         let others = (self.relay.members().len() > 1)
@@ -112,8 +118,28 @@ impl KeyService {
         Ok([vec![done], found.findings, vec![found.verdict], Vec::from_iter(others)].concat().join(" "))
     }
 
-    /// The public keys of all full nodes.
-    async fn describe_all(&self, own_url: &str) -> Result<BTreeMap<NodeId, String>> {
+    /// Fails unless all of `nodes` find the new key in their store, and can write there.
+    pub(super) async fn try_everywhere(
+        &self,
+        bucket: &Bucket,
+        nodes: Vec<NodeId>,
+        trial: &Trial,
+    ) -> Result<()> {
+        let tried = self.relay.ask_all(nodes, TRY, trial).await;
+        let Some((node, Err(error))) = tried.into_iter().find(|(_, tried)| tried.is_err()) else {
+            return Ok(());
+        };
+        let _ = bucket.delete(&keys::object_name(trial.key)).await; // one that stays does no harm
+        let name = self.relay.label(node);
+        Err(error).context(format!("{name} can't use the same store as {}", self.name()))
+    }
+
+    /// The public keys of the full nodes.
+    pub(super) async fn describe_all(
+        &self,
+        own_url: &str,
+        down: DownNodes,
+    ) -> Result<BTreeMap<NodeId, String>> {
         let (state, mut nodes) = (self.log.state(), BTreeMap::new());
         for (node, member) in self.relay.members() {
             let name = &member.name;
@@ -123,6 +149,7 @@ impl KeyService {
             let described = match (self.relay.reach(node), member.role) {
                 (NodeReach::Outdated, _) => bail!("{name} runs an earlier version: update all nodes first"),
                 (_, NodeRole::Witness) => continue,
+                (NodeReach::Down { .. }, _) if down == DownNodes::Skip => continue,
                 (NodeReach::Down { .. }, _) => bail!("{name} is down: start it, or remove it from the hub"),
                 _ => self.relay.ask(node, DESCRIBE, &()).await.with_context(|| {
                     format!("every full node must be updated and have [store], but {name} isn't ready")
@@ -143,7 +170,10 @@ impl KeyService {
 
     async fn try_here(&self, trial: &Trial) -> Result<()> {
         let (bucket, probe) = (self.bucket()?, format!("{PROBES}/{:016x}", wire::clock::seed()));
-        bucket.check_marker(&trial.installation).await?;
+        let bucket = match trial.is_unmarked {
+            true => bucket.unmarked(),
+            false => bucket.check_marker(&trial.installation).await.map(|()| bucket.clone())?,
+        };
         bucket.get(&keys::object_name(trial.key)).await?;
         bucket.put_probe(&probe, bytes::Bytes::from_static(b"probe")).await?;
         let listed = bucket.list(PROBES, None).await?;

@@ -3,11 +3,13 @@
 //! | module | content |
 //! |---|---|
 //! | `init` | `holdfast store init` |
+//! | `replace` | `holdfast store replace` |
 //! | `sharing` | keys for new nodes, and a new key after a node's removal |
 //! | [`http`] | the API |
 
 pub mod http;
 mod init;
+mod replace;
 mod sharing;
 
 use std::sync::Arc;
@@ -22,7 +24,7 @@ use cluster::config::RunningConfig;
 use cluster::relay::{NodeReach, Relay, call};
 use control_log::ControlLog;
 use decide::control::store_keys::{HUB_KEYS_MAX, StoreKeyCommand, StoreKeyRefusal};
-use decide::control::{ControlCommand, ControlState, NodeRole};
+use decide::control::{ControlCommand, ControlState, NodeRole, StoreRecord};
 use enroll::recovery_key::RecoveryKey;
 use serde::{Deserialize, Serialize};
 use store::{Bucket, HubKey};
@@ -44,6 +46,7 @@ enum Request {
     Init { new: NewStore, dry_run: bool },
     Rotate,
     Unlock(StoreUnlock),
+    Replace { proof: StoreUnlock, dry_run: bool },
 }
 
 pub struct KeyService {
@@ -92,6 +95,7 @@ impl KeyService {
                 self.rotate().await?
             }
             Request::Unlock(unlock) => self.unlock(&unlock.recovery_key).await?,
+            Request::Replace { proof, dry_run } => self.replace(&proof.recovery_key, dry_run).await?,
         };
         Ok(Outcome { result: self.info(&self.log.state()), message })
     }
@@ -120,7 +124,9 @@ impl KeyService {
         let state = self.log.state();
         let record = state.store().ok_or(StoreKeyRefusal::NoStore)?;
         let mut all = keys::open_own(record, &self.identity.opening_key())?;
-        let new = keys::make_key(&self.bucket()?, &record.installation, &record.recovery_key).await?;
+        let bucket = self.bucket()?;
+        bucket.check_marker_of(&record.installation, record.generation()).await?;
+        let new = keys::make_key(&bucket, &record.installation, &record.recovery_key).await?;
         let key = new.id;
         all.push(new);
         self.add_keys(&record.installation, &all, record.keys.len()).await?;
@@ -131,11 +137,9 @@ impl KeyService {
     async fn unlock(&self, recovery_key: &str) -> Result<String> {
         let state = self.log.state();
         let record = state.store().ok_or(StoreKeyRefusal::NoStore)?;
-        let recovery =
-            RecoveryKey::parse(recovery_key).map_err(|error| anyhow::anyhow!("the text {error}"))?;
-        ensure!(recovery.public_text() == record.recovery_key, "this is not the recovery key of this hub");
+        let recovery = checked_recovery_key(record, recovery_key)?;
         let bucket = self.bucket()?;
-        bucket.check_marker(&record.installation).await?;
+        bucket.check_marker_of(&record.installation, record.generation()).await?;
         let found = keys::recover(&bucket, &recovery.opening_key()).await?;
         let (all, known) = (keys::in_order(record, found.keys().to_vec())?, record.keys.len());
         let sealed = keys::seal_for(&record.installation, &all[..known], &self.public_key())?;
@@ -165,6 +169,7 @@ impl KeyService {
             installation: record.installation.clone(),
             key: record.keys.last().map(|id| format!("{id:016x}")),
             nodes: record.holders.keys().filter_map(|node| self.relay.name_of(*node)).collect(),
+            generation: record.generation(),
         }
     }
 
@@ -194,4 +199,10 @@ impl KeyService {
     fn is_full(&self) -> bool {
         self.config.now().control.role == NodeRole::Full
     }
+}
+
+fn checked_recovery_key(record: &StoreRecord, text: &str) -> Result<RecoveryKey> {
+    let recovery = RecoveryKey::parse(text).map_err(|error| anyhow::anyhow!("the text {error}"))?;
+    ensure!(recovery.public_text() == record.recovery_key, "this is not the recovery key of this hub");
+    Ok(recovery)
 }

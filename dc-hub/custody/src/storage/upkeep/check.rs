@@ -28,7 +28,8 @@ pub(super) struct Check<'a> {
     pub(super) upkeep: &'a Upkeep,
     pub(super) store: &'a Store,
     pub(super) sample: Sample,
-    pub(super) accept_loss: bool,
+    /// Packs with footage since then count as lost however many are missing.
+    pub(super) accepted_since: UnixMicros,
     pub(super) tally: &'a Mutex<Tally>,
 }
 
@@ -37,7 +38,7 @@ impl Check<'_> {
     pub(super) async fn site(&self, site: &SiteId) -> Result<Vec<Listed>, StoreError> {
         self.check_ready().await?;
         self.index(site).run(self.sample).await?;
-        let mut unnamed = self.packs(site).run(self.sample, self.accept_loss).await?;
+        let mut unnamed = self.packs(site).run(self.sample, self.accepted_since).await?;
         self.index(site).summarise().await?;
         unnamed.retain(|pack| pack.modified + UNNAMED_SHOWN_AFTER < wire::clock::wall());
         self.tally.lock().unnamed += unnamed.len() as u64;

@@ -39,6 +39,8 @@ pub(super) struct Tally {
     pub(super) unnamed: u64,
     damages: Vec<Damage>,
     unfollowed: u64,
+    /// Beyond those that a verification can list. They must not take the places of what is still to be followed.
+    unlisted_repairs: u64,
 }
 
 /// From where copies may still come, with the best hope last.
@@ -127,6 +129,7 @@ impl Damage {
 impl Tally {
     pub(super) fn add(&mut self, damage: Damage) {
         match damage.fate {
+            Fate::Repaired if self.damages.len() >= FINDINGS_MAX => self.unlisted_repairs += 1,
             _ if self.damages.len() < FOLLOWED_MAX => self.damages.push(damage),
             Fate::Lost(objects) => self.unfollowed += objects,
             _ => self.unfollowed += 1,
@@ -141,7 +144,7 @@ impl Tally {
 
     pub(super) fn found(&self) -> u64 {
         let objects = |damage: &Damage| if let Fate::Lost(objects) = damage.fate { objects } else { 1 };
-        self.unfollowed + self.damages.iter().map(objects).sum::<u64>()
+        self.unfollowed + self.unlisted_repairs + self.damages.iter().map(objects).sum::<u64>()
     }
 
     /// Leaves out packs that this node is about to upload again.
@@ -180,6 +183,20 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn any_number_of_repairs_counts_as_no_loss() {
+        let mut tally = Tally::default();
+        for _ in 0..=FOLLOWED_MAX {
+            tally.add(Damage {
+                site: None,
+                object: String::new(),
+                detail: String::new(),
+                fate: Fate::Repaired,
+            });
+        }
+        assert_eq!((tally.found(), tally.unfollowed), (FOLLOWED_MAX as u64 + 1, 0));
+    }
 
     #[test]
     fn a_sample_has_its_share_and_differs_from_day_to_day() {

@@ -66,7 +66,7 @@ pub(super) async fn run(upkeep: &Upkeep, worker: &Worker) {
 async fn round(upkeep: &Upkeep, store: &Store) -> anyhow::Result<bool> {
     upkeep.storage.compare_with_backup(store).await?;
     let (mut is_done, mut failure) = (true, None);
-    for site in upkeep.kept_sites() {
+    for site in upkeep.storage.kept_sites() {
         match (Expiry { upkeep, store, site: &site }).all().await {
             Ok(is_site_done) => is_done &= is_site_done,
             Err(error) => {

@@ -10,7 +10,7 @@ use archive::{LedgerUpdate, Pack, PackId, PackLoss, SegmentEntry, VaultArchive};
 use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use store::{Listed, Listing, Store, StoreError};
-use wire::{LedgerId, RangeSet, Seq, SiteId};
+use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
 use super::Upkeep;
 use super::damage::{self, Damage, Fate, Sample, Tally};
@@ -46,7 +46,11 @@ struct Reading {
 
 impl PackCheck<'_> {
     /// Returns the listed packs that no index object named before the listing.
-    pub(super) async fn run(&self, sample: Sample, accept_loss: bool) -> Result<Vec<Listed>, StoreError> {
+    pub(super) async fn run(
+        &self,
+        sample: Sample,
+        accepted_since: UnixMicros,
+    ) -> Result<Vec<Listed>, StoreError> {
         // First, so that none is newer than the listing.
         let known = self.known().await?;
         let listed = self.store.bucket().list(&self.store.packs_prefix(self.site), None).await?;
@@ -67,7 +71,7 @@ impl PackCheck<'_> {
             self.store.check_marker().await?;
             // A keeper says that footage has expired before it deletes it.
             self.store.follow_site(self.site, Listing::Recent).await?;
-            missing = self.worth_reading(missing, accept_loss).await?;
+            missing = self.worth_reading(missing, accepted_since).await?;
         }
         missing.append(&mut chosen);
         for batch in missing.chunks(BATCH) {
@@ -104,10 +108,11 @@ impl PackCheck<'_> {
     async fn worth_reading(
         &self,
         missing: Vec<KnownPack>,
-        accept_loss: bool,
+        accepted_since: UnixMicros,
     ) -> Result<Vec<KnownPack>, StoreError> {
         let sort = move |archive: &VaultArchive| {
             let (mut with_file, mut without, mut old) = (Vec::new(), Vec::new(), Vec::new());
+            let mut accepted = Vec::new();
             for known in missing {
                 let pack = archive.pack(&known.ledger, known.id)?;
                 let Some((pack, record)) = pack.zip(archive.ledger(&known.ledger)) else { continue };
@@ -116,17 +121,20 @@ impl PackCheck<'_> {
                     old.push((LedgerId::clone(&known.ledger), pack));
                 } else if relied_on.difference(&record.local()).is_empty() {
                     with_file.push(known);
+                } else if pack.end_us >= accepted_since.0 {
+                    accepted.push(known);
                 } else {
                     without.push(known);
                 }
             }
+            with_file.append(&mut accepted);
             Ok((with_file, without, old))
         };
         let (mut with_file, mut without, old) = self.upkeep.in_archive(sort).await?;
         for (ledger, pack) in old {
             self.note(Reading { ledger, bad: pack.lost(), pack, fault: "missing" }, false);
         }
-        if without.len() > MASS_LOSS_PACKS && !accept_loss {
+        if without.len() > MASS_LOSS_PACKS {
             let detail = format!(
                 "{} packs are missing at once. If they can't be restored in the store, run `holdfast store verify {} --accept-loss`",
                 without.len(),

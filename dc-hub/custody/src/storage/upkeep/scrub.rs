@@ -84,7 +84,7 @@ pub(super) async fn run(upkeep: &Upkeep, worker: &Worker) {
     let mut sites: BTreeMap<_, _> = notes.saved().sites.iter().map(known).collect();
     let mut keys = SiteScrub::default();
     loop {
-        let (kept, now) = (upkeep.kept_sites(), wire::clock::wall());
+        let (kept, now) = (upkeep.storage.kept_sites(), wire::clock::wall());
         sites.retain(|site, _| kept.binary_search(site).is_ok());
         upkeep.rechecks.lock().retain(|site, _| kept.binary_search(site).is_ok());
         for site in kept {
@@ -126,7 +126,7 @@ pub(super) async fn run(upkeep: &Upkeep, worker: &Worker) {
 async fn checked(upkeep: &Upkeep, store: &Store, site: Option<&SiteId>, before: SiteScrub) -> SiteScrub {
     let tally = Mutex::default();
     let sample = Sample { share: SHARE_A_DAY, seed: wire::clock::seed() };
-    let check = Check { upkeep, store, sample, accept_loss: false, tally: &tally };
+    let check = Check { upkeep, store, sample, accepted_since: UnixMicros::MAX, tally: &tally };
     let outcome = match site {
         Some(site) => async { check.delete_unnamed(site, check.site(site).await?).await }.await,
         None => check.keys().await,

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use store::Store;
 use tokio_util::sync::CancellationToken;
-use wire::SiteId;
+use wire::{SiteId, UnixMicros};
 
 use super::check::Check;
 use super::damage::{Hope, Sample, Tally};
@@ -103,7 +103,8 @@ impl Run {
 
     async fn check(&self, upkeep: &Upkeep, store: &Store, asked: &NewVerification, sites: &[SiteId]) {
         let sample = Sample { share: self.view().sample_percent / 100.0, seed: wire::clock::seed() };
-        let check = Check { upkeep, store, sample, accept_loss: asked.accept_loss, tally: &self.tally };
+        let accepted_since = if asked.accept_loss { UnixMicros::MIN } else { UnixMicros::MAX };
+        let check = Check { upkeep, store, sample, accepted_since, tally: &self.tally };
         if let Err(error) = store.check_marker().await {
             return self.shown.lock().errors.push(error.to_string());
         }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use super::{CommandRefusal, ControlState};
 use crate::control::NodeRecord;
-use crate::control::store_keys::{HUB_KEYS_MAX, SealedKeys, StoreKeyCommand, StoreKeyRefusal, StoreRecord};
+use crate::control::store_keys::{
+    HUB_KEYS_MAX, Replacement, SealedKeys, StoreKeyCommand, StoreKeyRefusal, StoreRecord,
+};
 use crate::ids::NodeId;
 
 impl ControlState {
@@ -57,6 +59,7 @@ impl ControlState {
                     keys: vec![*key],
                     holders: holders.clone(),
                     requests: BTreeMap::new(),
+                    replaced: None,
                 }
             }
             StoreKeyCommand::Request { node, to } => {
@@ -75,11 +78,15 @@ impl ControlState {
                 unchanged(store.keys.last() == Some(newest) && store.requests.get(node) == Some(&keys.to))?;
                 with_holder(store, *node, keys)
             }
-            StoreKeyCommand::Rotate { after, key, holders } => {
+            StoreKeyCommand::Rotate { after, key, holders }
+            | StoreKeyCommand::Replace { after, key, holders } => {
                 let mut store = known()?;
                 let sealed_to = holders.iter().map(|(node, keys)| (*node, keys.to.as_str()));
                 unchanged(store.keys.last() == Some(after) && !store.keys.contains(key))?;
                 unchanged(!holders.is_empty() && sealed_to.eq(self.store_key_recipients()))?;
+                if matches!(command, StoreKeyCommand::Replace { .. }) {
+                    store.replaced = Some(Replacement { generation: store.keys.len() as u32, at: now });
+                }
                 store.keys.push(*key);
                 StoreRecord { holders: holders.clone(), requests: BTreeMap::new(), ..store }
             }
@@ -149,6 +156,20 @@ mod tests {
         assert!(!log.state.is_store_key_exposed());
         let request = StoreKeyCommand::Request { node: NodeId(3), to: sealed(3).to };
         assert_eq!(apply(&mut log, request), Err(CommandRefusal::NodeRemoved(NodeId(3))));
+    }
+
+    #[test]
+    fn a_replacement_gives_up_the_earlier_keys_once_and_outlasts_rotations() {
+        let mut log = Log::fleet(0);
+        apply(&mut log, init(&[1, 2])).unwrap();
+        apply(&mut log, rotate(10, &[1, 2])).unwrap();
+        assert_eq!(log.state.store().unwrap().generation(), 0);
+        let replace = || StoreKeyCommand::Replace { after: 11, key: 12, holders: holders(&[1, 2]) };
+        apply(&mut log, replace()).unwrap();
+        assert_eq!(apply(&mut log, replace()), CHANGED, "two operators tried at once");
+        apply(&mut log, rotate(12, &[1, 2])).unwrap();
+        let store = log.state.store().unwrap();
+        assert_eq!((store.generation(), store.keys.as_slice()), (2, [10, 11, 12, 13].as_slice()));
     }
 
     #[test]

@@ -45,6 +45,7 @@ pub(super) async fn run(
     mut stored: mpsc::Receiver<StoredPart>,
 ) -> anyhow::Result<()> {
     let mut hub_updated = std::pin::pin!(pruned::until_hub_is_updated(&peer));
+    let mut store_replaced = copies::withdraw(&peer).await?;
     let mut outdated = copies::prepare(&peer).await?;
     if peer.sender.host.is_none() {
         peer.downlink.provisioning.send_locks_ahead(&peer.site, &peer.connection).await;
@@ -63,6 +64,7 @@ pub(super) async fn run(
         completing: FuturesUnordered::new(),
         missing_entries: Some(BTreeMap::new()),
         lost: Vec::new(),
+        asked_again: BTreeMap::new(),
         offered: false,
         unanswered: PendingScrubCalls::default(),
         ledger_limit: LedgerLimit::new(peer.downlink.limits.ledgers_per_site_max),
@@ -77,6 +79,7 @@ pub(super) async fn run(
     loop {
         control.carry_out().await?;
         tokio::select! {
+            () = &mut store_replaced => bail!("the object store was replaced: reconnecting"),
             message = reader.next::<proto::SiteMessage>() => {
                 let Some(message) = message.context("read control stream")? else { return Ok(()) };
                 if control.message(message).await? {
@@ -140,6 +143,8 @@ struct ControlStreamTask {
     missing_entries: Option<BTreeMap<LedgerId, Seq>>,
     /// Ranges of offered ledgers that the sender has lost.
     lost: Vec<(LedgerId, RangeSet)>,
+    /// Acknowledged segments that the site was asked to send again, because the object store fails.
+    asked_again: BTreeMap<LedgerId, RangeSet>,
     /// Whether the offer is complete.
     offered: bool,
     /// Scrub requests that the site has not answered yet.
@@ -259,8 +264,27 @@ impl ControlStreamTask {
         for (ledger, seqs) in
             wanted.await.context("look up requested segments")?.context("look up requested segments")?
         {
+            self.ask_again(&ledger, &seqs)?;
             self.request_bytes(&ledger, &seqs);
         }
+        Ok(())
+    }
+
+    /// A site ignores requests for what is acknowledged, so it is told that those segments are lost.
+    fn ask_again(&mut self, ledger: &LedgerId, seqs: &RangeSet) -> anyhow::Result<()> {
+        let peer = self.peer.clone();
+        let (vault, archive) = (&peer.downlink.vault, peer.downlink.vault.archive());
+        let awaited =
+            archive.awaited_files(ledger, &archive.ledger(ledger).unwrap_or_default()).intersection(seqs);
+        if awaited.is_empty() {
+            return Ok(());
+        }
+        self.may_send(ledger);
+        let asked = self.asked_again.entry(ledger.clone()).or_default();
+        for segment in archive.stored_segments(ledger, &awaited.difference(asked), usize::MAX)? {
+            self.session.on_segment_damaged(vault, ledger, segment.number, segment.seq);
+        }
+        *asked = asked.union(&awaited);
         Ok(())
     }
 
@@ -433,6 +457,9 @@ impl ControlStreamTask {
     fn handle_assembled(&mut self, AssemblyOutcome { ledger, number, seq, completion }: AssemblyOutcome) {
         if completion == AssemblyResult::Held {
             self.damage.remove(&ledger, &RangeSet::from(seq.0..seq.0 + 1));
+            if let Some(asked) = self.asked_again.get_mut(&ledger) {
+                asked.remove(seq.0..seq.0 + 1);
+            }
         }
         self.session.handle_assembly_result(&self.peer.downlink.vault, &ledger, number, seq, completion);
     }
@@ -488,7 +515,7 @@ impl ControlStreamTask {
         // Another sender was faster. This forgets the parts, and acknowledges the segment.
         for (ledger, number, _) in stored {
             let seq = vault.archive().seq_of(&ledger, number).ok().flatten();
-            if let Some(seq) = seq.filter(|seq| vault.archive().holds(&ledger, *seq)) {
+            if let Some(seq) = seq.filter(|seq| vault.archive().has_enough_of(&ledger, *seq)) {
                 self.assemble_segment(ledger, number, seq);
             }
         }

@@ -59,7 +59,10 @@ impl ArchiveReader {
 impl Archive {
     /// For retention, which runs for both roles. Only a vault begins a store, and only what is in one is evicted.
     pub(crate) fn evict(&self, files: BTreeMap<&LedgerId, RangeSet>) -> Vec<Result<ChangeOutcome>> {
-        let change = |(ledger, seqs): (&LedgerId, _)| VaultChange::Evict { ledger: ledger.clone(), seqs };
+        let change = |(ledger, seqs): (&LedgerId, RangeSet)| VaultChange::Evict {
+            ledger: ledger.clone(),
+            seqs: seqs.difference(&self.pinned(ledger)),
+        };
         self.writer.submit_all(files.into_iter().map(change))
     }
 }

@@ -5,6 +5,7 @@
 
 mod apply;
 mod cache;
+mod pins;
 mod ranges;
 mod unstored;
 
@@ -13,7 +14,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use wire::{LedgerId, Seq, SiteId};
+use wire::{LedgerId, RangeSet, Seq, SiteId};
 
 pub use cache::CacheLimits;
 
@@ -32,12 +33,13 @@ pub(super) struct Attached {
     /// Weak, because the reader has the archive.
     reader: Mutex<Option<Weak<dyn PackReader>>>,
     limits: Mutex<CacheLimits>,
+    pins: Mutex<pins::Pins>,
 }
 
 impl Attached {
     pub(super) fn new(rules_apply: bool) -> Self {
-        let (is_unread, reader, limits) = Default::default();
-        Self { rules_apply: rules_apply.into(), is_unread, reader, limits }
+        let (is_unread, reader, limits, pins) = Default::default();
+        Self { rules_apply: rules_apply.into(), is_unread, reader, limits, pins }
     }
 
     pub(super) fn rules_apply(&self) -> bool {
@@ -104,6 +106,20 @@ impl VaultArchive {
     pub fn packs_of(&self, ledger: &LedgerId, seq: Seq) -> Result<Vec<Pack>> {
         let ids = self.inner.index.packs_of(ledger, seq)?;
         ids.into_iter().filter_map(|id| self.pack(ledger, id).transpose()).collect()
+    }
+
+    /// The segments that the store has lost, and that are neither here nor expired.
+    pub fn lost_in_store(&self, ledger: &LedgerId) -> Result<RangeSet> {
+        let (record, mut lost) = (self.ledger(ledger).unwrap_or_default(), RangeSet::new());
+        let lacking =
+            record.gone().union(&record.damaged()).difference(&record.expired()).difference(&record.pruned());
+        if !lacking.is_empty() && self.has_store() {
+            self.walk_packs(ledger, |pack| {
+                pack.lost().iter().for_each(|seqs| lost.insert(seqs));
+                true
+            })?;
+        }
+        Ok(lost.intersection(&lacking))
     }
 
     /// The index objects that were applied here, by name.

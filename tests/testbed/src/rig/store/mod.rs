@@ -12,6 +12,7 @@
 //! they never look for a cloud's metadata service.
 
 mod limits;
+mod loss;
 mod proxy;
 mod reader;
 mod s3;
@@ -31,6 +32,7 @@ use wire::UnixMicros;
 use super::daemon::Daemon;
 use super::process::programs;
 use super::wait::eventually;
+pub use loss::Replica;
 use proxy::Proxy;
 pub use proxy::Weather;
 pub use reader::StoreReader;
@@ -174,7 +176,7 @@ impl TestStore {
     /// Kills the server. A directory is unmounted, which leaves an empty one in its place.
     pub fn take_away(&self) -> anyhow::Result<()> {
         let Some(service) = &self.service else {
-            std::fs::rename(self.directory(), self.dir.join("unmounted")).context("unmount the store")?;
+            std::fs::rename(self.directory(), self.old_directory()).context("unmount the store")?;
             // A node may have been faster.
             return std::fs::create_dir_all(self.directory()).context("leave a mount point");
         };
@@ -186,7 +188,7 @@ impl TestStore {
         let Some(service) = &self.service else {
             return eventually("the store is mounted again", PATIENCE, || {
                 std::fs::remove_dir_all(self.directory())?;
-                Ok(std::fs::rename(self.dir.join("unmounted"), self.directory())?)
+                Ok(std::fs::rename(self.old_directory(), self.directory())?)
             });
         };
         service.server.start()

@@ -42,7 +42,7 @@ pub fn store_problems(store: &StoreSummary, nodes: &[HubNode], now: UnixMicros) 
         problems.extend(behind(&working, now).or_else(|| waiting(store)));
     }
     problems.extend(working.iter().filter_map(|node| stale_index(*node, now)));
-    problems.extend(incomplete_index(&with_key));
+    problems.extend(refilling(&with_key).or_else(|| incomplete_index(&with_key)));
     if store.lost_objects > 0 {
         let what = format!("the object store has lost {}", human::count(store.lost_objects, "object"));
         problems.push(Problem::new(
@@ -181,6 +181,17 @@ fn stale_index(node: Reporter<'_>, now: UnixMicros) -> Option<Problem> {
         let why =
             if node.store.indexed_us.is_none() { "it hasn't read all of it since its start" } else { "" };
         Problem::new(Kind::StoreIndexStale, node.name, what, why).of_node(node.name).since(since)
+    })
+}
+
+fn refilling(nodes: &[Reporter<'_>]) -> Option<Problem> {
+    let sites = nodes.iter().map(|node| node.store.refilling_sites).max().filter(|sites| *sites > 0)?;
+    let what = "the object store was replaced or has gone back, and is being refilled";
+    let why = format!("the nodes have yet to upload what they have of {}", human::count(sites, "site"));
+    Some(Problem {
+        advice: "Keep all nodes running until this ends. Then `holdfast store verify` names what is still missing."
+            .to_owned(),
+        ..Problem::new(Kind::StoreIndexIncomplete, "", what, &why)
     })
 }
 
