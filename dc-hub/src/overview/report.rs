@@ -74,6 +74,12 @@ pub(super) struct SiteUploads {
     pub(super) stored_bytes: u64,
     /// Some of what is pending wouldn't be sent again if the node were lost.
     pub(super) has_only_copy: bool,
+    /// All of that is from before the hub had a store, and the site sends it again if it still has it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_only_first_upload: bool,
+    /// What the site has sent again includes all that it has recorded since then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) resent_from: Option<UnixMicros>,
     /// The store has all that the site had sent to any node by then. Only measured while another node may have some.
     pub(super) resent_until: UnixMicros,
 }

@@ -2,13 +2,19 @@
 
 use anyhow::{Context, ensure};
 use holdfast_tests::browser;
-use holdfast_tests::cluster::{Layout, play_with_store};
+use holdfast_tests::cluster::{Cluster, Layout, play_in, play_with_store};
 use holdfast_tests::scene::PATIENCE;
 use holdfast_tests::status::Hub;
 use serde_json::{Value, json};
-use testbed::rig::{Daemon, StoreKind, eventually};
+use testbed::rig::{Daemon, StoreKind, TestStore, eventually};
 
-pub(super) fn await_status(node: &Daemon, what: &str, holds: impl Fn(&Value) -> bool) -> anyhow::Result<Value> {
+use super::store_moves::await_playable;
+
+pub(super) fn await_status(
+    node: &Daemon,
+    what: &str,
+    holds: impl Fn(&Value) -> bool,
+) -> anyhow::Result<Value> {
     eventually(&format!("{}: {what}", node.name), PATIENCE, || {
         let status = node.store_status()?;
         ensure!(holds(&status), "{status}");
@@ -76,6 +82,38 @@ fn every_node_tells_of_a_failing_store_and_of_footage_that_only_a_dead_node_has(
         }
         cluster.hubs[keeper].start()
     });
+}
+
+#[test]
+#[ignore = "long: three nodes, and a move; ops/test.sh --long"]
+fn a_keeper_that_dies_during_the_first_upload_is_awaited_only_until_the_site_has_sent_that_again()
+-> anyhow::Result<()> {
+    let cluster = Cluster::new(Layout { hubs: 3, sites: 1, one_camera: true, ..Layout::default() })?;
+    let store = TestStore::start(StoreKind::Directory, cluster.dir())?;
+    store.configure(&cluster.hubs, "")?;
+    play_in(cluster, |cluster| {
+        let (keeper, from) = (cluster.vault_node(0)?, wire::clock::wall());
+        cluster.await_recorded(&cluster.hubs[keeper], 0, from, 2.0)?;
+        // A dangling link in the place of their folder keeps all packs out.
+        std::os::unix::fs::symlink("nowhere/at-all", store.directory().join("packs"))?;
+        store.init(&cluster.hubs[0])?;
+        let others = [1, 2].map(|step| &cluster.hubs[(keeper + step) % 3]);
+        for node in others {
+            await_status(node, "the first upload fails", |status| {
+                let report = &status["nodes"][keeper]["report"];
+                report["first_upload_bytes"].as_u64() > Some(0) && !report["failure"].is_null()
+            })?;
+        }
+        cluster.hubs[keeper].kill()?;
+        let died = wire::clock::wall();
+        store.delete("packs")?;
+        for node in others {
+            await_playable(cluster, node, (from, died)).context("the footage is missing")?;
+            node.await_stored(died).context("the footage is there, so the status is wrong")?;
+        }
+        Ok(())
+    });
+    Ok(())
 }
 
 #[test]

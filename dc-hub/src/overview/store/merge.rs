@@ -63,7 +63,7 @@ pub(super) fn merge(facts: &StoreFacts, listed: &[HubNode], nodes: &Nodes, now: 
                 told.stored_until.max(own_until(node))
             } else {
                 let silent = Silent { node: NodeId(node.id), last_word: told, store_since: since };
-                let Some(limit) = silent.holds_back(known, resent_until(nodes, site)) else { continue };
+                let Some(limit) = silent.holds_back(known, resent(nodes, site)) else { continue };
                 held_back.entry(node.id).and_modify(|known| *known = limit.min(*known)).or_insert(limit);
                 limit
             };
@@ -109,10 +109,20 @@ fn uploads(nodes: &Nodes, node: NodeId, site: &SiteId) -> Option<SiteUploads> {
     nodes.last_report(node, site)?.uploads
 }
 
+/// The time of which a site has sent everything again to a new keeper, which has stored it.
+#[derive(Clone, Copy)]
+struct Resent {
+    from: Option<UnixMicros>,
+    until: UnixMicros,
+}
+
 /// It stays true when the node that said it has died.
-fn resent_until(nodes: &Nodes, site: &SiteId) -> UnixMicros {
-    let told = nodes.all.keys().filter_map(|node| uploads(nodes, *node, site));
-    told.map(|told| told.resent_until).max().unwrap_or_default()
+fn resent(nodes: &Nodes, site: &SiteId) -> Resent {
+    let told = || nodes.all.keys().filter_map(|node| uploads(nodes, *node, site));
+    Resent {
+        from: told().filter_map(|told| told.resent_from).min(),
+        until: told().map(|told| told.resent_until).max().unwrap_or_default(),
+    }
 }
 
 /// A node that doesn't report, and one site.
@@ -125,18 +135,22 @@ struct Silent {
 
 impl Silent {
     /// The time after which it may have received footage that the store lacks.
-    fn holds_back(&self, site: &SiteFacts, resent_until: UnixMicros) -> Option<UnixMicros> {
+    fn holds_back(&self, site: &SiteFacts, resent: Resent) -> Option<UnixMicros> {
         let said = self.last_word.map(|last| last.stored_until);
         if site.keeper == Some(self.node) {
             return Some(said.unwrap_or_default());
         }
         let left = site.elsewhere.get(&self.node)?;
+        // The site may have deleted what was acknowledged before the hub had a store. If it hasn't, it sends that again too.
+        let lacks_first_upload =
+            left.from < self.store_since && resent.from.is_none_or(|from| from > left.from);
         let has_only_copy = match self.last_word {
+            Some(last) if last.is_only_first_upload => lacks_first_upload,
             Some(last) => last.has_only_copy,
-            None => left.from < self.store_since || site.past_standbys.contains(&self.node),
+            None => lacks_first_upload || site.past_standbys.contains(&self.node),
         };
         // A period without an end is that of a standby, which forwards what it records.
-        let is_resent = left.until.is_none_or(|until| resent_until > until);
+        let is_resent = left.until.is_none_or(|until| resent.until > until);
         // Nothing arrives before it is recorded.
         (has_only_copy || !is_resent).then(|| left.from.max(said.unwrap_or_default()))
     }

@@ -22,6 +22,8 @@ pub(in crate::overview) struct Resendings(Arc<Mutex<BTreeMap<SiteId, Resending>>
 pub(super) struct Resending {
     unstored: Option<UnixMicros>,
     stored: UnixMicros,
+    /// The site had all its footage since then when this node had all that it could send.
+    from: Option<UnixMicros>,
 }
 
 impl Resending {
@@ -98,21 +100,25 @@ impl HubView {
             if !is_kept(site) && progress.pending_bytes == 0 && !record.elsewhere.contains_key(&me) {
                 continue;
             }
-            let only_here = self
-                .downlink
-                .vault
-                .archive()
-                .map_site_ledgers(site, |_, record| is_only_copy(record).then_some(()));
+            let policies = self.downlink.policies.of(site);
+            let are_sent_again = self.downlink.vault.archive().map_site_ledgers(site, |ledger, record| {
+                let is_sent =
+                    record.is_recorded_by_site() && !policies.replicate(&ledger.stream).stays_at_site();
+                is_only_copy(record).then_some(is_sent)
+            });
+            let complete_since = has_all_at.and_then(|_| self.downlink.sites.complete_since(site));
             let mut resendings = self.resendings.0.lock();
+            let resending = resendings.entry(site.clone()).or_default();
+            resending.from = resending.from.into_iter().chain(complete_since).min();
             let uploads = SiteUploads {
                 stored_until: progress.stored_until,
                 pending_bytes: progress.pending_bytes,
                 stored_bytes: progress.stored_bytes,
-                has_only_copy: !only_here.is_empty(),
-                resent_until: resendings
-                    .entry(site.clone())
-                    .or_default()
-                    .observe(has_all_at, progress.stored_until),
+                has_only_copy: !are_sent_again.is_empty(),
+                is_only_first_upload: !are_sent_again.is_empty()
+                    && are_sent_again.iter().all(|is_sent| *is_sent),
+                resent_from: resending.from,
+                resent_until: resending.observe(has_all_at, progress.stored_until),
             };
             all.insert(site.clone(), uploads);
         }
@@ -150,7 +156,7 @@ fn first_upload_bytes(record: &LedgerRecord) -> u64 {
     (record.pending_bytes() as f64 * first_upload(record).len() as f64 / unstored as f64).ceil() as u64
 }
 
-/// Whether the store lacks footage that no site would send again: this node has acknowledged it, or has recorded it itself.
+/// Whether the store lacks footage that a site may have deleted, or never had: this node has acknowledged it, or has recorded it itself.
 fn is_only_copy(record: &LedgerRecord) -> bool {
     let is_unforwarded = || record.is_written_here() && !record.unacked().is_empty();
     record.pending_bytes() > 0 && (is_unforwarded() || !first_upload(record).is_empty())

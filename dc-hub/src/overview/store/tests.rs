@@ -18,6 +18,7 @@ const fn at(seconds: i64) -> UnixMicros {
 struct Hub {
     site: SiteFacts,
     last_word: Option<SiteUploads>,
+    resent_from: Option<UnixMicros>,
     resent_until: UnixMicros,
     is_second_up: bool,
 }
@@ -36,6 +37,7 @@ impl Hub {
                 pending_bytes: 7,
                 ..SiteUploads::default()
             }),
+            resent_from: None,
             resent_until: at(520),
             is_second_up: true,
         }
@@ -49,7 +51,11 @@ impl Hub {
             pending_bytes: 3,
             ..NodeStore::default()
         };
-        let second = SiteUploads { resent_until: self.resent_until, ..SiteUploads::default() };
+        let second = SiteUploads {
+            resent_from: self.resent_from,
+            resent_until: self.resent_until,
+            ..SiteUploads::default()
+        };
         let node = |id: u64, is_up: bool, store: Option<NodeStore>| HubNode {
             id,
             name: format!("hub-{id}"),
@@ -92,6 +98,20 @@ fn footage_that_no_site_sends_again_holds_it_back_for_good() {
     let mut only_there = Hub::moved();
     only_there.last_word.as_mut().unwrap().has_only_copy = true;
     assert_eq!(only_there.summary().stored_until_us, at(500));
+}
+
+#[test]
+fn a_first_upload_holds_it_back_only_if_the_site_has_deleted_some_of_it() {
+    let stored_until = |unstored_since, at_site_since| {
+        let mut hub = Hub { resent_from: Some(at(at_site_since)), ..Hub::moved() };
+        let last = hub.last_word.as_mut().unwrap();
+        (last.has_only_copy, last.is_only_first_upload) = (true, true);
+        hub.site.elsewhere.get_mut(&NodeId(1)).unwrap().from = at(unstored_since);
+        hub.summary().stored_until_us
+    };
+    assert_eq!(stored_until(50, 60), at(500));
+    assert_eq!(stored_until(50, 40), at(590));
+    assert_eq!(stored_until(495, 500), at(590), "the upload ended after the node's last report");
 }
 
 #[test]
