@@ -67,6 +67,8 @@ impl<N: Lines> Player<N> {
             let range = Period { from: self.began, to: now() + 1 };
             let path = format!("{}/coverage?{}", self.stage.camera_path(site), range.query());
             let coverage = self.stage.sites[site].get(&path).unwrap_or_default();
+            let tails = list(&coverage["spans"]).iter().filter(|span| span["state"] == "tail");
+            self.sites[site].own_origins.extend(tails.map(|span| origin_of(span).to_owned()));
             let is_acked = |span: &&Value| {
                 span["state"] == "recorded" && !span["seq"].is_null() && span["acked"] == true
             };
@@ -89,6 +91,7 @@ impl<N: Lines> Player<N> {
         if self.sites[site].is_to_come {
             return;
         }
+        self.note_refilled(node);
         let mut answers = vec![self.status(node), self.coverage(node, site)];
         if self.has_levels {
             answers.extend([self.retention_in_force(node, site), self.alarms(node)]);

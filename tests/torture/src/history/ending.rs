@@ -25,6 +25,7 @@ const FIGURE_TOLERANCE_S: f64 = 0.01;
 impl<N: Lines> Player<N> {
     pub(super) fn end(&mut self) -> anyhow::Result<()> {
         self.tell(format_args!("the faults have ended"));
+        self.let_store_loss_be_noticed()?;
         let until = now();
         if let Err(error) = eventually("all is well", WELL_WITHIN, || self.settle()) {
             self.violate(Rule::NeverWell, format!("{error:#}"));
@@ -34,6 +35,7 @@ impl<N: Lines> Player<N> {
         {
             self.violate(Rule::NeverWell, format!("{error:#}"));
         }
+        self.await_refill();
         self.tell(format_args!("the last checks begin"));
         for node in self.stage.answering_nodes() {
             for site in 0..SITES {
@@ -108,6 +110,7 @@ impl<N: Lines> Player<N> {
                 || is_given_up(problem)
                 || self.is_hold_rightly_at_risk(problem)
                 || is_left_behind(problem)
+                || self.is_of_lost_store(problem, nodes[0])
                 || gone.iter().any(|site| problem["message"].as_str().is_some_and(|text| text.contains(site)))
         };
         for daemon in

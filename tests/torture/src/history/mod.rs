@@ -23,6 +23,7 @@ mod roll_outs;
 mod settings;
 mod shrink;
 mod stage;
+mod store_loss;
 mod vendor;
 
 use std::path::PathBuf;
@@ -50,6 +51,9 @@ pub struct Args {
     /// If the history has a store, it is a locked bucket of MinIO, which a thief destroys before each rebuild
     #[arg(long)]
     locked: bool,
+    /// The hub has a store, which burns or fails over to a replica that lags
+    #[arg(long, conflicts_with_all = ["replay", "release", "plant", "settings", "locked"])]
+    store_loss: bool,
     /// Change settings at every level, among joins, removals, new recorders and cancellations, with no fault but one dead node
     #[arg(long, conflicts_with_all = ["replay", "release", "plant"])]
     settings: bool,
@@ -88,6 +92,9 @@ pub fn run(args: &Args, seed: u64, encrypt: bool) -> anyhow::Result<Outcome> {
         (None, None) if args.domains => History::random(seed, args.seconds).with_domains(seed, args.seconds),
         (None, None) if args.release.is_some() => {
             History::random(seed, args.seconds).with_updates(seed, args.seconds)
+        }
+        (None, None) if args.store_loss => {
+            History::random(seed, args.seconds).with_store_losses(seed, args.seconds)
         }
         (None, None) => History::random(seed, args.seconds),
     };

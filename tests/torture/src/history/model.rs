@@ -2,7 +2,7 @@
 //!
 //! A request without a clear answer may or may not have had its effect, so it only ever weakens what is demanded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -188,6 +188,11 @@ pub(super) struct SiteModel {
     pub(super) misdated: Vec<Misdated>,
     /// Whatever begins earlier may be gone from the hub, even if it is held.
     may_be_lost_before: Time,
+    /// The same since the store was lost or has gone back, except for the segments that begin at the times of `safe`.
+    store_lost_at: Time,
+    safe: BTreeSet<Time>,
+    /// The origins that the site has been seen to record itself.
+    pub(super) own_origins: BTreeSet<String>,
     /// By id.
     pub(super) holds: BTreeMap<u64, Hold>,
     /// Those that the site has listed, with what they certainly protect there. A hub that forgets them can't end them.
@@ -219,6 +224,27 @@ impl SiteModel {
     pub(super) fn allow_loss(&mut self, before: Time) {
         self.forget_expiry();
         self.may_be_lost_before = before;
+    }
+
+    /// The store has lost all but these segments.
+    pub(super) fn lose_stored(&mut self, left: &[Period], now: Time) {
+        self.forget_expiry();
+        self.safe = self.kept(now).iter().filter(|one| left.contains(one)).map(|one| one.from).collect();
+        self.store_lost_at = now;
+    }
+
+    /// The site has had the time to send again what it has recorded and still has.
+    pub(super) fn demand_again(&mut self, now: Time) {
+        if !self.is_gone {
+            let starts = self.kept_at_site(now).into_iter().map(|segment| segment.from);
+            self.safe.extend(starts.filter(|start| self.own_origins.contains(&self.acked[start].1)));
+        }
+    }
+
+    fn may_be_lost_in_store(&self, period: Period) -> bool {
+        let earlier = || self.segments().filter(|one| one.overlaps(period) && one.from < self.store_lost_at);
+        period.from < self.store_lost_at
+            && (earlier().next().is_none() || earlier().any(|one| !self.safe.contains(&one.from)))
     }
 
     pub(super) fn note_hold(&mut self, id: u64, period: Period, now: Time) {
@@ -253,7 +279,9 @@ impl SiteModel {
 
     pub(super) fn must_keep(&self, period: Period, now: Time) -> bool {
         let is_held = self.holds.values().any(|hold| hold.protected.covers(period));
-        period.from > self.may_be_lost_before && (is_held || self.at_hub.keeps(period, now))
+        period.from > self.may_be_lost_before
+            && !self.may_be_lost_in_store(period)
+            && (is_held || self.at_hub.keeps(period, now))
     }
 
     /// An event goes with its footage, also with footage that the site deletes before the hub has it.
@@ -338,6 +366,20 @@ mod tests {
         site.note_expired(at(10), 98 * SECOND);
         let had_expired = |origin| site.had_expired(at(10), origin, 99 * SECOND);
         assert!(had_expired("own") && !had_expired("salvaged"));
+    }
+
+    #[test]
+    fn what_a_store_has_lost_is_demanded_again_if_the_site_has_recorded_it_and_still_has_it() {
+        let at = |from: i64| Period { from: from * SECOND, to: (from + 2) * SECOND };
+        let mut site = SiteModel { own_origins: ["own".to_owned()].into(), ..SiteModel::default() };
+        [10, 20, 40].into_iter().for_each(|from| site.note_acked(at(from), "own"));
+        site.note_acked(at(30), "standby");
+        site.at_site.allow_deletion(25 * SECOND);
+        site.lose_stored(&[at(10)], 50 * SECOND);
+        site.note_acked(at(60), "own");
+        assert_eq!(site.kept(70 * SECOND), [10, 60].map(at));
+        site.demand_again(70 * SECOND);
+        assert_eq!(site.kept(70 * SECOND), [10, 40, 60].map(at));
     }
 
     #[test]

@@ -32,6 +32,7 @@ impl<N: Lines> Player<N> {
             (Operation::Rebuild, _) => self.rebuild()?,
             (Operation::Restore { node }, _) => self.restore(node)?,
             (Operation::Update(machine), _) => self.update(machine)?,
+            (Operation::Store(loss), _) => self.lose_store(loss)?,
             (operation, Some(via)) => self.request(operation, via).map_err(|error| format!("{error:#}")),
         };
         match done {
@@ -153,6 +154,7 @@ impl<N: Lines> Player<N> {
             | Operation::Reboot(_)
             | Operation::Snapshot(_)
             | Operation::GoBack(_)
+            | Operation::Store(_)
             | Operation::Restore { .. } => anyhow::bail!("it is no request"),
         }
         Ok(())

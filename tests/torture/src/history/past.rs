@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::model::Time;
-use super::plan::Machine;
+use testbed::rig::Replica;
+
+use super::model::{Period, Time};
+use super::plan::{Machine, SITES};
 
 /// The copies to which machines can go back, each with its time.
 #[derive(Default)]
@@ -22,6 +24,11 @@ pub(super) struct Past {
     pub(super) accepted_lines: BTreeSet<usize>,
     /// A rebuilt node has a configuration of its own making.
     pub(super) is_rebuilt: bool,
+    /// The store's replica, with the segments of each site that it certainly has.
+    pub(super) replica: Option<(Replica, [Vec<Period>; SITES])>,
+    pub(super) was_store_lost: bool,
+    /// While the store may be refilled: from when on the hub must know of its loss.
+    pub(super) store_loss_known_from: Option<Time>,
 }
 
 impl Past {

@@ -256,6 +256,17 @@ pub(super) enum Operation {
     Restore {
         node: usize,
     },
+    Store(StoreLoss),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum StoreLoss {
+    /// An operator replaces it with an empty one.
+    Burns,
+    /// Its replica gets nothing from then on.
+    Lags,
+    FailsOver,
 }
 
 /// Goes wrong without the model being told.

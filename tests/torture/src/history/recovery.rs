@@ -35,10 +35,14 @@ impl<N: Lines> Player<N> {
         if !stage.layout.store && (is_second || stage.hubs.len() == 1 || !stage.faults.is_empty()) {
             self.cases.clear();
         }
+        let is_refilling = self.past.store_loss_known_from.is_some();
+        if is_refilling {
+            self.cases.clear();
+        }
+        let is_stored = stage.layout.store && stage.faults.is_empty() && !is_refilling;
         for site in &mut self.sites {
             // What is posted at the hub is on one disk at first.
-            site.events
-                .retain(|_, at| stage.layout.store && stage.faults.is_empty() && now - *at > COPIED_WITHIN);
+            site.events.retain(|_, at| is_stored && now - *at > COPIED_WITHIN);
             if !stage.layout.store {
                 site.allow_loss(now);
             }
@@ -222,9 +226,10 @@ impl<N: Lines> Player<N> {
 
     /// As `docs/guide/rebuild.md` says. What was changed since the last backup may be forgotten.
     pub(super) fn rebuild(&mut self) -> Done {
-        if !self.stage.faults.is_empty() {
+        if !self.stage.faults.is_empty() || self.past.store_loss_known_from.is_some() {
             return left_out("something is broken");
         }
+        self.past.replica = None;
         (0..self.stage.hubs.len()).try_for_each(|node| self.stage.lose_disks(node, true))?;
         self.stage.retired.extend((1..self.stage.hubs.len()).map(Machine::Node));
         self.allow_loss_of_a_disk(0);
