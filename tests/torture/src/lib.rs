@@ -3,6 +3,7 @@
 //! - [`disk`]: a file system that loses unsynced data, fills up and fails.
 //! - [`acks`]: tracking and verification of acked segments.
 //! - [`kill`]: crashes at random times and at failpoints.
+//! - [`datacenter`]: the loss of a datacenter, with its node and its part of the store.
 //! - [`disks`]: temporary loss of one of two disks.
 //! - [`disk_lost`]: permanent loss of one of two disks.
 //! - [`full`]: full and failing disks.
@@ -18,6 +19,7 @@
 
 pub mod acks;
 mod ask;
+pub mod datacenter;
 pub mod disk;
 pub mod disk_lost;
 pub mod disks;

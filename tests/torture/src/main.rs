@@ -6,7 +6,9 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use serde_json::Value;
 use torture::schedules::{Defects, Rule};
-use torture::{disk_lost, disks, full, history, hostile, hub, kill, power, recovery, rot, schedules, store};
+use torture::{
+    datacenter, disk_lost, disks, full, history, hostile, hub, kill, power, recovery, rot, schedules, store,
+};
 
 #[derive(Parser)]
 #[command(
@@ -107,6 +109,8 @@ enum Command {
     },
     /// Lose the nodes of a hub with an object store, and give the store bad days
     Store(store::Args),
+    /// Destroy each of a hub's datacenters with its part of the store, and kill a recorder meanwhile
+    Datacenter(datacenter::Args),
     /// Fill, free, remove and return the disks of site and hub
     Full {
         /// Rounds per side
@@ -162,6 +166,10 @@ fn run(arguments: &Arguments, seed: u64) -> anyhow::Result<(bool, Value)> {
         Command::Hub { faults } => hub::run(*faults).map(|outcome| (outcome.passed(), outcome.json())),
         Command::Store(args) => {
             let outcome = store::run(args, seed);
+            Ok((outcome.passed(), outcome.json()))
+        }
+        Command::Datacenter(args) => {
+            let outcome = datacenter::run(args, seed);
             Ok((outcome.passed(), outcome.json()))
         }
         Command::Full { rounds } => full::run(*rounds).map(|outcome| (outcome.passed(), outcome.json())),

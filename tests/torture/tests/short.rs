@@ -164,6 +164,26 @@ fn garage_and_a_directory_lose_nothing_in_every_scenario() {
     }
 }
 
+/// The other scenes are long tests.
+#[test]
+fn a_hub_outlives_the_datacenter_that_has_its_bucket() {
+    if !testbed::rig::TestStore::can_have_versions() {
+        return;
+    }
+    let (held, summary) = torture("datacenter --layout replicated --fate destroyed --datacenter east");
+    assert!(
+        held && summary["scenes"]["replicated/destroyed/east"]["played"].as_u64() > Some(10),
+        "{summary:#}"
+    );
+}
+
+#[test]
+#[ignore = "long"]
+fn a_hub_outlives_each_of_its_datacenters_in_every_scenario() {
+    let (held, summary) = torture("datacenter");
+    assert!(held && summary["scenes"].as_object().map(|scenes| scenes.len()) == Some(8), "{summary:#}");
+}
+
 fn history_holds(arguments: &str) {
     let (held, summary) = torture_from(&format!("history --shrink 0 {arguments}"));
     // The last checks ask three nodes for three sites. How often they are asked before that depends on the machine's speed.

@@ -6,6 +6,7 @@
 //! | [`Cables`] | all nodes in this namespace | behind a virtual cable; with a gateway, behind NAT | a site's line is cut |
 //! | [`Switches`] | each node in its own namespace | on the same switch | any machine is cut from any other |
 //! | [`EmulatedWan`] | all nodes in one namespace | behind NAT and a line with delay and rate | |
+//! | [`Datacenters`] | each node behind a line with delay | on the router between those lines | a datacenter is cut off |
 //! | [`WiredWan`] | all nodes in one namespace | behind NAT and a virtual cable | |
 //!
 //! A [`TestStore`] gives the hub an object store, and a [`Modem`] makes a site's line thin.
@@ -16,6 +17,7 @@ mod cable;
 mod cameras;
 mod command_line;
 mod daemon;
+mod datacenters;
 mod disks;
 mod emulated;
 mod encryption;
@@ -50,6 +52,7 @@ pub use cable::{Cable, Cables};
 pub use cameras::{CAMERA_PORT, CameraServer};
 pub use command_line::Printed;
 pub use daemon::{Daemon, Installed, Role};
+pub use datacenters::{Datacenter, Datacenters};
 pub use disks::{FragileDisk, Share};
 pub use emulated::{EmulatedLine, EmulatedWan};
 pub use encryption::{encrypt_all_rigs, recovery_key_file};
@@ -67,7 +70,7 @@ pub use process::{Process, programs};
 pub use rtsp::RtspServer;
 pub use runner::Runner;
 pub use site::Site;
-pub use store::{BucketKind, Replica, StoreKind, StoreReader, StoredObject, StoredVersion, TestStore, Weather};
+pub use store::{BucketKind, Replica, SpreadStore, StoreKind, StoreReader, StoredObject, StoredVersion, TestStore, Weather};
 pub use switch::Switches;
 pub use wait::{eventually, wait_until};
 pub use wired::WiredWan;

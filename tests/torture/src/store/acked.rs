@@ -14,7 +14,7 @@ use media::export::read_export_fragments;
 use media::proof::verify_export;
 use serde_json::Value;
 use testbed::oracle::{self, Hash};
-use testbed::rig::{Daemon, Rig, Switches, eventually};
+use testbed::rig::{Daemon, Network, Rig, eventually};
 use wire::clock::wall;
 use wire::{LedgerId, OriginId, SegmentNumber, StreamId, UnixMicros};
 
@@ -24,13 +24,15 @@ const MARGIN: Duration = Duration::from_millis(10);
 const SETTLING: Duration = Duration::from_secs(10);
 const SEGMENTS_IN_EXPORT_MAX: usize = 30;
 
-pub(super) struct Acked {
+pub(crate) struct Acked {
     /// Those of each site. The first one's log has the frames of all.
     cameras: Vec<String>,
     from: UnixMicros,
     segments: BTreeMap<Name, Segment>,
     /// One segment's file.
     sample: Option<Vec<u8>>,
+    /// How long a node may take until it plays a segment.
+    patience: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,15 +66,20 @@ struct Player<'a> {
     /// Below `/api/v1`.
     camera: String,
     sent: Vec<Hash>,
+    patience: Duration,
 }
 
 impl Acked {
-    pub(super) fn new(cameras: Vec<String>) -> Self {
-        Self { cameras, from: wall(), segments: BTreeMap::new(), sample: None }
+    pub(crate) fn new(cameras: Vec<String>) -> Self {
+        Self { cameras, from: wall(), segments: BTreeMap::new(), sample: None, patience: SETTLING }
+    }
+
+    pub(crate) fn with_patience(self, patience: Duration) -> Self {
+        Self { patience, ..self }
     }
 
     /// All cameras are recorded from now on.
-    pub(super) fn begin(&mut self) {
+    pub(crate) fn begin(&mut self) {
         self.from = wall();
     }
 
@@ -85,7 +92,7 @@ impl Acked {
         self.segments.values().map(|segment| segment.period.start).max()
     }
 
-    pub(super) fn played(&self) -> usize {
+    pub(crate) fn played(&self) -> usize {
         self.segments.len() - self.count(Fate::Unplayed)
     }
 
@@ -105,7 +112,7 @@ impl Acked {
         self.sample.as_deref().context("no site has deleted anything yet")
     }
 
-    fn streams(&self, rig: &Rig<Switches>) -> Vec<(usize, String)> {
+    fn streams(&self, rig: &Rig<impl Network>) -> Vec<(usize, String)> {
         (0..rig.sites.len())
             .flat_map(|site| self.cameras.iter().map(move |camera| (site, camera.clone())))
             .collect()
@@ -119,7 +126,7 @@ impl Acked {
     }
 
     /// Waits until the sites have recorded beyond `until`, and know all before as acknowledged.
-    pub(super) fn await_all(&self, rig: &Rig<Switches>, until: UnixMicros) -> anyhow::Result<()> {
+    pub(crate) fn await_all(&self, rig: &Rig<impl Network>, until: UnixMicros) -> anyhow::Result<()> {
         for (site, camera) in self.streams(rig) {
             let site = &rig.sites[site];
             eventually(
@@ -138,7 +145,7 @@ impl Acked {
         Ok(())
     }
 
-    pub(super) fn note(&mut self, rig: &Rig<Switches>) -> anyhow::Result<()> {
+    pub(crate) fn note(&mut self, rig: &Rig<impl Network>) -> anyhow::Result<()> {
         for (index, camera) in self.streams(rig) {
             let site = &rig.sites[index];
             for span in self.spans(site, &camera, wall())?.iter().filter(|span| is_acked(span)) {
@@ -160,37 +167,92 @@ impl Acked {
     }
 
     /// Behind the agent's back, since its retention would spare the newest footage, which is most at risk.
-    pub(super) fn delete_at_sites(&mut self) -> anyhow::Result<()> {
-        for Segment { file, is_deleted, .. } in
-            self.segments.values_mut().filter(|segment| !segment.is_deleted)
-        {
+    pub(crate) fn delete_at_sites(&mut self) -> anyhow::Result<()> {
+        self.delete_where(|_| true).map(drop)
+    }
+
+    /// The same at one site. Returns the periods of the segments that it still had.
+    pub(crate) fn delete_at_site(&mut self, site: usize) -> anyhow::Result<Vec<Range<UnixMicros>>> {
+        self.delete_where(|name| name.site == site)
+    }
+
+    fn delete_where(&mut self, is_chosen: impl Fn(&Name) -> bool) -> anyhow::Result<Vec<Range<UnixMicros>>> {
+        let mut periods = Vec::new();
+        let chosen =
+            self.segments.iter_mut().filter(|(name, segment)| is_chosen(name) && !segment.is_deleted);
+        for (_, Segment { file, is_deleted, period, .. }) in chosen {
             if self.sample.is_none() {
                 self.sample = Some(std::fs::read(&file).with_context(|| format!("read {}", file.display()))?);
             }
             std::fs::remove_file(&file).with_context(|| format!("delete {}", file.display()))?;
             *is_deleted = true;
+            periods.push(period.clone());
         }
-        Ok(())
+        Ok(periods)
     }
 
     /// Exports at a node the segments that end within `period`. Returns their number, which is not 0.
     pub(super) fn check_plays(
         &mut self,
-        rig: &Rig<Switches>,
+        rig: &Rig<impl Network>,
         node: usize,
         period: Range<UnixMicros>,
     ) -> anyhow::Result<usize> {
+        self.check_where(rig, node, |_, one| period.contains(&one.end))
+            .with_context(|| format!("in {period:?}"))
+    }
+
+    /// Exports at a node all segments but these of one site.
+    pub(crate) fn check_plays_except(
+        &mut self,
+        rig: &Rig<impl Network>,
+        node: usize,
+        (site, periods): (usize, &[Range<UnixMicros>]),
+    ) -> anyhow::Result<usize> {
+        self.check_where(rig, node, |of, one| of != site || !periods.contains(one))
+    }
+
+    /// Exports a period of a site's first camera once. A failure doesn't count as a loss.
+    pub(crate) fn play(
+        &self,
+        rig: &Rig<impl Network>,
+        (node, site): (usize, usize),
+        period: &Range<UnixMicros>,
+    ) -> anyhow::Result<()> {
+        self.player(rig, (node, site), &self.cameras[0])?.play(period, &mut Fate::Unplayed)
+    }
+
+    fn player<'a>(
+        &self,
+        rig: &'a Rig<impl Network>,
+        (node, site): (usize, usize),
+        camera: &str,
+    ) -> anyhow::Result<Player<'a>> {
+        let site = &rig.sites[site];
+        let log = oracle::read_log(&site.camera_logs.join(format!("{}.log", self.cameras[0])))?;
+        let path = format!("/sites/{}/cameras/{camera}", site.name);
+        Ok(Player {
+            node: &rig.hubs[node],
+            camera: path,
+            sent: oracle::video_hashes(&log)?,
+            patience: self.patience,
+        })
+    }
+
+    fn check_where(
+        &mut self,
+        rig: &Rig<impl Network>,
+        node: usize,
+        is_chosen: impl Fn(usize, &Range<UnixMicros>) -> bool,
+    ) -> anyhow::Result<usize> {
         let mut played = 0;
         for (index, camera) in self.streams(rig) {
-            let site = &rig.sites[index];
-            let log = oracle::read_log(&site.camera_logs.join(format!("{}.log", self.cameras[0])))?;
-            let path = format!("/sites/{}/cameras/{camera}", site.name);
-            let player = Player { node: &rig.hubs[node], camera: path, sent: oracle::video_hashes(&log)? };
+            let player = self.player(rig, (node, index), &camera)?;
             let mut segments: Vec<_> = self
                 .segments
                 .iter_mut()
                 .filter(|(name, one)| {
-                    name.site == index && name.camera == camera && period.contains(&one.period.end)
+                    name.site == index && name.camera == camera && is_chosen(index, &one.period)
                 })
                 .collect();
             played += segments.len();
@@ -201,7 +263,7 @@ impl Acked {
                 player.check(run)?;
             }
         }
-        ensure!(played > 0, "nothing was acknowledged in {period:?}");
+        ensure!(played > 0, "nothing was acknowledged");
         Ok(played)
     }
 }
@@ -212,7 +274,7 @@ impl Player<'_> {
         let Some((first, last)) = run.first().zip(run.last()) else { return Ok(()) };
         let (whole, mut fate) = (first.1.period.start..last.1.period.end, Fate::Played);
         let played =
-            eventually("acknowledged footage plays", SETTLING, || match self.play(&whole, &mut fate) {
+            eventually("acknowledged footage plays", self.patience, || match self.play(&whole, &mut fate) {
                 Err(error) if fate != Fate::Altered => Err(error),
                 // What was altered once stays so.
                 played => Ok(played),
@@ -271,6 +333,6 @@ fn is_acked(span: &Value) -> bool {
 }
 
 /// The elements of a list; none if it is something else.
-pub(super) fn list(value: &Value) -> &[Value] {
+pub(crate) fn list(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }

@@ -8,7 +8,7 @@
 //! | `secrecy` | searches all objects for pictures, passwords and names; the end of every scenario |
 //! | the others | the [`Scenario`]s, each on an installation of its own |
 
-mod acked;
+pub(crate) mod acked;
 mod bad_days;
 mod break_in;
 mod damage;

@@ -17,6 +17,7 @@ mod proxy;
 mod reader;
 mod s3;
 mod server;
+mod spread;
 mod thief;
 mod versions;
 
@@ -38,6 +39,7 @@ pub use proxy::Weather;
 pub use reader::StoreReader;
 pub use s3::StoredObject;
 use server::Server;
+pub use spread::SpreadStore;
 pub use versions::{BucketKind, StoredVersion};
 
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -14,6 +14,7 @@ pub(super) const KEY_ID: &str = "GK7e577e577e577e577e577e57";
 pub(super) const SECRET: &str = "5ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2";
 /// In the server's own namespace.
 pub(super) const ADDRESS: &str = "127.0.0.1:9000";
+pub(super) const PORT: u16 = 9000;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// More than a pack has.
