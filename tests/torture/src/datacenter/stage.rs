@@ -113,7 +113,7 @@ impl Stage {
             eventually(&format!("all is well at {}", node.name), REPAIR, || {
                 let status = node.get("/status")?;
                 ensure!(list(&status["problems"]).is_empty(), "{}", status["problems"]);
-                let protected = &status["protected_cameras"];
+                let protected = &status["protected_cameras"]["protected"];
                 ensure!(*protected == SITES, "{protected} cameras are protected");
                 Ok(())
             })
