@@ -28,7 +28,8 @@ const FALSE_STARTS_PER_HOUR_MAX: usize = 12;
 /// With one more of [`LENGTH_MAX`], that is less than 1 % of an hour. At a late node it can be 9 %.
 const FALSE_TIME_PER_HOUR_MAX: Duration = Duration::from_secs(15);
 /// A late host's false starts are its own, and don't count against the limits above. After this many within
-/// [`EXCUSED_PERIOD`], it begins a head start only for a closed connection.
+/// [`EXCUSED_PERIOD`], it begins a head start only for a closed connection. Those from before it was late count here too, since a
+/// host at its limit loses heartbeats before it notices.
 const EXCUSED_MAX: usize = 2;
 const EXCUSED_PERIOD: Duration = Duration::from_secs(600);
 
@@ -160,7 +161,9 @@ impl HeadStart {
         let wasted: Duration = self.false_starts.iter().map(|(_, length)| *length).sum();
         let is_used_up =
             self.false_starts.len() >= FALSE_STARTS_PER_HOUR_MAX || wasted >= FALSE_TIME_PER_HOUR_MAX;
-        let distrusts_silence = self.excused.len() >= EXCUSED_MAX && self.lateness_around(heard).is_some();
+        let recent = self.false_starts.iter().filter(|(ended, _)| heard.since(*ended) < EXCUSED_PERIOD);
+        let distrusts_silence =
+            self.excused.len() + recent.count() >= EXCUSED_MAX && self.lateness_around(heard).is_some();
         !is_used_up && (is_closed || !distrusts_silence)
     }
 

@@ -160,6 +160,22 @@ fn a_late_host_makes_two_false_starts_and_leaves_the_site_its_allowance() {
 }
 
 #[test]
+fn a_late_host_counts_the_false_starts_of_the_last_ten_minutes_before_it_was_late() {
+    for (calm, expected) in [(secs(13), 1), (secs(601), 2)] {
+        let mut hub = Hub::heard(Log::fleet(1));
+        assert_eq!(hub.review(ms(750)), both());
+        hub.beat();
+        hub.beat_for(calm);
+        let false_start = |_: &u32| {
+            let began = hub.be_late_for(secs(14)).is_some();
+            hub.beat();
+            began
+        };
+        assert_eq!((0..20).filter(false_start).count(), expected);
+    }
+}
+
+#[test]
 fn it_leaves_out_busy_cameras_and_those_that_the_host_names() {
     let mut hub = Hub::heard(Log::fleet(1));
     let mut probes = answers(1, super::hub(1));
