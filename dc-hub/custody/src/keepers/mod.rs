@@ -186,7 +186,13 @@ impl Keepers {
         }
         // No node could have an index so far.
         *self.watch.lock() = KeeperWatch::new(boot());
-        tokio::join!(moves::watch(self), moves::watch_loading(self), moves::propose(self, worker), unstored::run(self), pull::back_the_store(self));
+        tokio::join!(
+            moves::watch(self),
+            moves::watch_loading(self),
+            moves::propose(self, worker),
+            unstored::run(self),
+            pull::back_the_store(self)
+        );
     }
 
     /// Returns whether it was committed. It may have been refused: then the next look at the state tells what to do.

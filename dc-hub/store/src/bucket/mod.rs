@@ -328,7 +328,11 @@ impl Bucket {
 
     /// Checks the marker, and returns the best encoding that its format allows. A later generation is accepted, since a node may be
     /// behind the control log, and the log may have been restored.
-    pub async fn check_marker_of(&self, installation: &str, generation: u32) -> Result<IndexEncoding, StoreError> {
+    pub async fn check_marker_of(
+        &self,
+        installation: &str,
+        generation: u32,
+    ) -> Result<IndexEncoding, StoreError> {
         let marker = self.marker_of(installation).await?;
         if marker.generation < generation {
             return Err(StoreError::GivenUp { store: self.url().to_owned() });

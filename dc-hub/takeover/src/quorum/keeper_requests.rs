@@ -201,8 +201,14 @@ impl Quorum {
         let state = self.log().state();
         let unstored_since = |site: &SiteId| self.keepers.as_ref()?.unstored_since(node, site);
         let findings = self.keepers().map(|keepers| keepers.hold_findings(&state)).unwrap_or_default();
-        let lost =
-            loss::lost_with(&state, node, why_store_is_unsound.is_none(), |site| self.sites.complete_since(site), unstored_since, &findings);
+        let lost = loss::lost_with(
+            &state,
+            node,
+            why_store_is_unsound.is_none(),
+            |site| self.sites.complete_since(site),
+            unstored_since,
+            &findings,
+        );
         NodeLoss {
             footage: lost.sites,
             periods: self.keepers().map(|keepers| keepers.periods_lost_with(node)).unwrap_or_default(),

@@ -70,7 +70,9 @@ pub use process::{Process, programs};
 pub use rtsp::RtspServer;
 pub use runner::Runner;
 pub use site::Site;
-pub use store::{BucketKind, Replica, SpreadStore, StoreKind, StoreReader, StoredObject, StoredVersion, TestStore, Weather};
+pub use store::{
+    BucketKind, Replica, SpreadStore, StoreKind, StoreReader, StoredObject, StoredVersion, TestStore, Weather,
+};
 pub use switch::Switches;
 pub use wait::{eventually, wait_until};
 pub use wired::WiredWan;
