@@ -191,6 +191,28 @@ fn locks_are_renewed_for_what_is_needed_also_after_the_keepers_death() {
 }
 
 #[test]
+fn a_copy_of_the_bucket_is_protected_only_once_its_objects_are_locked() {
+    let start = |dir: &Path| TestStore::with_versions(BucketKind::Lockable, dir);
+    play(1, start, "lock_days = 1", |cluster, store, _| {
+        let hub = &cluster.hubs[0];
+        let is_protected = |status: &Value| status["protection"]["state"] == "protected";
+        await_new_packs(store)?;
+        await_status(hub, "the store is protected", is_protected)?;
+        await_new_packs(store)?;
+        hub.stop()?;
+        for object in store.objects("")? {
+            store.write(&format!("copy/{}", object.name), &store.read(&object.name)?)?;
+        }
+        let copies = [store.versions("copy/packs/")?, store.versions("copy/keys/")?].concat();
+        ensure!(copies.iter().all(|copy| store.locked_until(copy).is_err()), "a copy is locked already");
+        hub.change(|text| text.replace("/hub-objects\"", "/hub-objects/copy\""))?;
+        hub.start()?;
+        await_status(hub, "the copy is protected", is_protected)?;
+        copies.iter().try_for_each(|copy| store.locked_until(copy).map(drop).context(copy.name.clone()))
+    });
+}
+
+#[test]
 #[ignore = "long: a browser, and three nodes with a locked bucket"]
 fn the_web_interface_tells_what_the_locks_protect_and_keep() {
     let start = |dir: &Path| TestStore::with_versions(BucketKind::Lockable, dir)?.restricted(&[]);

@@ -72,9 +72,10 @@ impl Quorum {
                 // Two living voters are no worse than three of which one is lost.
                 let two = if lost { TwoVoterPolicy::Accept } else { two };
                 if !lost {
-                    check_unused(&self.log().state(), self.keeping(), node, &name).map_err(|why| {
-                        NodeRejection::Impossible(format!("{why}{}", self.loss_of(node).about_holds()))
-                    })?;
+                    if let Err(why) = check_unused(&self.log().state(), self.keeping(), node, &name) {
+                        let holds = self.loss_of(node).await.about_holds();
+                        return Err(NodeRejection::Impossible(format!("{why}{holds}")));
+                    }
                     self.check_cases_stay(node, &name).await.map_err(NodeRejection::Impossible)?;
                 }
                 // A dry run also tells what the loss of a working node would mean.

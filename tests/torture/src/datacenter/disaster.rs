@@ -175,7 +175,7 @@ fn count_lost(stage: &Stage, asked: usize, periods: &[Range<UnixMicros>]) -> any
     let is_lost = |period: &Range<UnixMicros>| {
         let coverage = node.get(&stage.path(THRIFTY_SITE, "coverage", period.clone()))?;
         let says_lost = |span: &Value| {
-            span["state"] == "gap" && span["cause"].as_str().is_some_and(|cause| cause.ends_with("lost"))
+            span["state"] == "gap" && (span["cause"] == "corrupt" || span["cause"] == "disk_lost")
         };
         if list(&coverage["spans"]).iter().all(says_lost) {
             return Ok(true);

@@ -24,10 +24,10 @@ impl KeyService {
         let url = bucket.url();
         match bucket.check_marker_of(installation, record.generation()).await {
             Err(StoreError::NoMarker { .. }) => {}
-            Ok(()) if record.replaced.is_some() => {
+            Ok(_) if record.replaced.is_some() => {
                 return Ok(format!("The store {url} has replaced a lost one already, and the hub uses it."));
             }
-            Ok(()) => bail!(
+            Ok(_) => bail!(
                 "the store {url} is this hub's, so it isn't lost. If it lacks objects, run `holdfast store verify --accept-loss`"
             ),
             Err(error) => return Err(error.into()),

@@ -74,10 +74,20 @@ struct Renewal {
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 struct Saved {
+    /// The store that the passes were made in. Releases up to 0.5.0 didn't note it.
+    #[serde(default)]
+    store: Option<StoreIdentity>,
     scopes: Vec<(Scope, Tended)>,
 }
 
 impl VersionedState for Saved {}
+
+/// A copy of a bucket has none of its locks, so what is known of one store says nothing about another.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+struct StoreIdentity {
+    place: Option<String>,
+    generation: u32,
+}
 
 /// What applies to a scope now.
 struct Present {
@@ -171,9 +181,13 @@ pub(super) async fn run(storage: &Storage, worker: &Worker) {
     let mut notes = PassNotes::<Saved>::open(store, FILE, "all locks in the object store are renewed");
     let scopes = Mutex::new(notes.saved().scopes.iter().cloned().collect());
     let job = Job { storage, store, tried: Mutex::default(), scopes };
+    let mut tended_store = notes.saved().store.clone().unwrap_or_else(|| job.identity());
     let work = async {
         let mut tried_at = None;
         loop {
+            if job.forget_other_store(&mut tended_store) {
+                tried_at = None;
+            }
             if tried_at.is_none_or(|at| is_older(at, job.try_every(), wire::clock::wall())) {
                 job.try_out().await;
                 tried_at = Some(wire::clock::wall());
@@ -182,8 +196,8 @@ pub(super) async fn run(storage: &Storage, worker: &Worker) {
                 continue;
             }
             job.report();
-            let now = Saved { scopes: job.scopes.lock().clone().into_iter().collect() };
-            notes.save_if_changed(now).await;
+            let scopes = job.scopes.lock().clone().into_iter().collect();
+            notes.save_if_changed(Saved { store: Some(tended_store.clone()), scopes }).await;
             worker.rest(TICK).await;
         }
     };
@@ -200,6 +214,20 @@ pub(super) async fn run(storage: &Storage, worker: &Worker) {
 impl Job<'_> {
     fn settings(&self) -> Option<StoreSettings> {
         self.storage.config.now().store.clone()
+    }
+
+    fn identity(&self) -> StoreIdentity {
+        let place = self.settings().as_ref().map(StoreSettings::place);
+        StoreIdentity { place, generation: self.store.keyring().generation() }
+    }
+
+    /// Forgets all passes if they were made in another store than the present one, and returns whether they were.
+    fn forget_other_store(&self, tended_store: &mut StoreIdentity) -> bool {
+        let is_other = std::mem::replace(tended_store, self.identity()) != *tended_store;
+        if is_other {
+            self.scopes.lock().clear();
+        }
+        is_other
     }
 
     fn try_every(&self) -> Duration {
