@@ -25,6 +25,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod upload;
+mod upload_memory;
 mod upload_window;
 
 pub use bucket::{
@@ -37,9 +38,8 @@ pub use keys::{HubKey, Keyring};
 pub use location::{Location, LocationError};
 pub use locks::LockSettings;
 pub use objects::{INDEX, IndexObject, PACKS};
-pub use read::OtherCopies;
 pub use round::PACK_BYTES_MAX;
 pub use settings::{StoreSection, StoreSettings};
-pub use store::Store;
+pub use store::{OtherCopies, Store};
 pub use summary::Summarised;
 pub use upload::Uploaded;

@@ -5,7 +5,6 @@ use std::sync::{Arc, Weak, mpsc};
 
 use archive::{ArchiveError, Pack, PackReader, SegmentEntry, VaultArchive};
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use wire::SiteId;
 
@@ -13,10 +12,7 @@ use crate::bucket::Bucket;
 use crate::error::StoreError;
 use crate::keys::Keyring;
 use crate::objects::Piece;
-use crate::store::{Shared, Store, off_runtime};
-
-/// Gets a segment from another node that has its file.
-pub type OtherCopies = dyn Fn(SiteId, SegmentEntry) -> BoxFuture<'static, Option<Bytes>> + Send + Sync;
+use crate::store::{OtherCopies, Shared, Store, off_runtime};
 
 impl Store {
     /// Says where else to read segments while the store can't. Only the first call counts.

@@ -3,14 +3,14 @@
 //! A failover may pass without a single failed request, and replicas copy in any order. So every object that this node uploads is
 //! looked for once more, and the newest one again and again.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use archive::{AppliedSpan, PackId, VaultArchive};
+use archive::{AppliedSpan, VaultArchive};
 use futures::{StreamExt, stream};
-use wire::{LedgerId, SiteId};
+use wire::SiteId;
 
 use crate::error::StoreError;
-use crate::store::Store;
+use crate::store::{Store, Watched};
 
 /// An object is looked for this long after its upload at the earliest, and after it was first missed.
 const PAUSE: Duration = Duration::from_secs(8);
@@ -19,16 +19,6 @@ const WATCHED_MAX: usize = 4096;
 /// The index objects of a site that [`Store::watch_newest`] takes.
 const NEWEST: usize = 3;
 const READ_AT_ONCE: usize = 8;
-
-/// An index object and its packs.
-pub(crate) struct Watched {
-    site: SiteId,
-    name: String,
-    packs: Vec<(LedgerId, PackId)>,
-    since: Instant,
-    /// A pack that has just expired is missed once at a node that hasn't heard of that yet.
-    was_missed: bool,
-}
 
 impl Store {
     pub(crate) fn watch(&self, site: &SiteId, name: &str, spans: impl Iterator<Item = AppliedSpan>) {

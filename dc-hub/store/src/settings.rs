@@ -15,7 +15,7 @@ use wire::transport::Proxy;
 
 use crate::location::Location;
 use crate::locks::LockSettings;
-use crate::upload_window::{UPLOAD_MEMORY_MIN, default_upload_memory};
+use crate::upload_memory::{UPLOAD_MEMORY_MIN, default_upload_memory};
 
 const UPLOAD_EVERY: Duration = Duration::from_secs(120);
 const EXPIRE_EVERY: Duration = Duration::from_secs(600);

@@ -3,10 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
 use archive::{
-    AppliedObject, AppliedSummary, ArchiveError, LedgerUpdate, Pack, PackId, VaultArchive, VaultChange,
+    AppliedObject, AppliedSummary, ArchiveError, LedgerUpdate, Pack, PackId, SegmentEntry, VaultArchive,
+    VaultChange,
 };
+use bytes::Bytes;
+use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use prost::Message;
 use service::failpoint;
@@ -20,8 +24,6 @@ use crate::keys::Keyring;
 use crate::loading::Loading;
 use crate::name_times::NameTimes;
 use crate::objects::{IndexObject, midnight};
-use crate::read::OtherCopies;
-use crate::second_look::Watched;
 use crate::source::Source;
 use crate::state::{RecentSegments, SiteState};
 use crate::upload_window::UploadWindow;
@@ -31,6 +33,19 @@ const ANNOUNCEMENTS_MAX: usize = 1024;
 
 /// When retention and holds let a pack go, if ever. It is given the pack's end by the hub's clock.
 type KeptUntil = dyn Fn(&SiteId, &LedgerId, &Pack, &archive::Dating) -> Option<UnixMicros> + Send + Sync;
+
+/// Gets a segment from another node that has its file.
+pub type OtherCopies = dyn Fn(SiteId, SegmentEntry) -> BoxFuture<'static, Option<Bytes>> + Send + Sync;
+
+/// An index object and its packs, which are to be looked for again.
+pub(crate) struct Watched {
+    pub(crate) site: SiteId,
+    pub(crate) name: String,
+    pub(crate) packs: Vec<(LedgerId, PackId)>,
+    pub(crate) since: Instant,
+    /// A pack that has just expired is missed once at a node that hasn't heard of that yet.
+    pub(crate) was_missed: bool,
+}
 
 /// Clones share everything.
 #[derive(Clone)]

@@ -5,19 +5,10 @@ use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 
 use crate::bucket::transfer_timeout;
-use crate::round::PACK_BYTES_MAX;
+use crate::upload_memory::UPLOAD_MEMORY_MIN;
 
-/// Room for two of the largest packs, which every node has.
-pub(crate) const UPLOAD_MEMORY_MIN: u64 = 2 * PACK_BYTES_MAX;
-/// A node takes no more by itself, since 32 connections fill 10 Gbit/s even at 40 MB/s each.
-const DEFAULT_MEMORY_MAX: u64 = 32 * PACK_BYTES_MAX;
 /// Each needs a connection or a thread, and other requests need some too.
 pub(crate) const PACKS_AT_ONCE_MAX: usize = 48;
-
-/// Returns the memory for uploads on a machine with so much in all: a quarter of what it has beyond 1 GiB.
-pub(crate) fn default_upload_memory(machine_bytes: u64) -> u64 {
-    (machine_bytes.saturating_sub(1 << 30) / 4).clamp(UPLOAD_MEMORY_MIN, DEFAULT_MEMORY_MAX)
-}
 
 /// The packs that are on their way, and the room for them. Pure.
 #[derive(Clone, Copy, Debug)]
@@ -115,6 +106,8 @@ mod tests {
     use futures::FutureExt;
 
     use super::*;
+    use crate::round::PACK_BYTES_MAX;
+    use crate::upload_memory::default_upload_memory;
 
     const GIB: u64 = 1 << 30;
 
