@@ -18,7 +18,7 @@ pub const GROUPS: &[Group] = &[
     Group { task: "Get started", commands: &["try", "init", "login", "logout", "completion"] },
     Group {
         task: "Check the recording",
-        commands: &["status", "why", "gaps", "coverage", "report", "reconcile", "alert"],
+        commands: &["status", "why", "gaps", "coverage", "report", "reconcile", "alert", "support"],
     },
     Group {
         task: "Manage sites",

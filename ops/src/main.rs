@@ -67,6 +67,9 @@ enum Command {
     Reconcile(reconcile::Args),
     /// Show whether a site or its standby is recording, and why
     Why(why::Args),
+    /// Write one file for a bug report about a site. It has versions, settings, status, logs and the cameras' dialogues, but no
+    /// password, token, key, picture or text of an event
+    Support(ops::commands::support::ReportArgs),
     /// Move a site's recording to its standby, until `failback`
     Failover(requests::FailoverArgs),
     /// Move recording from the standby back to the site
@@ -187,6 +190,7 @@ fn main() -> ExitCode {
         Command::Ca(arguments) => ca::run(&arguments),
         Command::Reconcile(arguments) => reconcile::run(&arguments),
         Command::Why(arguments) => why::run(&arguments),
+        Command::Support(arguments) => arguments.run(),
         Command::Failover(arguments) => arguments.run(),
         Command::Failback(arguments) => arguments.run(),
         Command::Relocate(arguments) => arguments.run(),

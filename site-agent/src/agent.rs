@@ -41,6 +41,7 @@ use crate::hub_settings::HubSettings;
 use crate::module_handover::ModuleHandover;
 use crate::pairs::{PairSources, Pairs};
 use crate::reload::Reloader;
+use crate::support::{RestartRequested, Runs, SupportDesk};
 use crate::updates::Updates;
 use crate::uplink::Uplink;
 use crate::{signing, startup, storage, trial};
@@ -51,6 +52,8 @@ const QUIC_THREADS: usize = 1;
 const RESTART_MAX: Duration = Duration::from_secs(30);
 /// The agent runs for this long before it restarts for a dead worker, since each restart costs seconds of every camera's footage.
 const UPTIME_MIN: Duration = Duration::from_secs(15 * 60);
+/// In the archive's folder.
+const RECENT_LOG: &str = "recent.log";
 
 /// Runs the agent until `stop`.
 ///
@@ -61,7 +64,17 @@ pub fn run(
     reloads: (Signals, PathBuf),
     stop: StopSignals,
 ) -> LocalBoxFuture<'static, anyhow::Result<()>> {
-    Box::pin(run_until(config, reloads, stop))
+    service::recent_log::keep_in(config.archive.dir.join(RECENT_LOG));
+    Box::pin(async move {
+        let ended = run_until(config, reloads, stop).await;
+        match &ended {
+            Err(error) if !error.is::<RestartRequested>() => {
+                service::recent_log::add_last_words(format_args!("{error:#}"))
+            }
+            _ => service::recent_log::flush(),
+        }
+        ended
+    })
 }
 
 async fn run_until(
@@ -71,7 +84,7 @@ async fn run_until(
 ) -> anyhow::Result<()> {
     let installer = update::Places::of(&reloads.1);
     trial::begin_if_due(&installer);
-    let workers = Workers::new(stop.token.clone());
+    let workers = Workers::new(stop.token.child_token());
     workers.restart_for_dead_workers(UPTIME_MIN);
     let login_history = LoginHistory::open(&config.archive.dir);
     config.use_login_history(&login_history);
@@ -79,6 +92,8 @@ async fn run_until(
 
     let agent = Agent::open(config, &login_history, hub, workers).await?;
     agent.config.now().release.remember(agent.archive.dir());
+    let runs = Arc::new(Runs::begin(agent.archive.dir()));
+    let config_file = reloads.1.clone();
     let disks = agent.watch_disks()?;
     agent.restart_after_disk_recovery();
     let updates = Updates::start(update::Places::of(&reloads.1), agent.config.clone(), &agent.workers);
@@ -113,7 +128,9 @@ async fn run_until(
     );
     let colocated = heartbeats.clone().map(|heartbeats| agent.start_colocated(heartbeats));
     let cards = agent.start_cards(&server);
-    let mut http = agent.surface(&server, heartbeats.clone()).start();
+    let surface = agent.surface(&server, heartbeats.clone());
+    agent.open_support_desk(surface.clone(), runs.clone(), config_file);
+    let mut http = surface.start();
     let uplink =
         heartbeats.clone().and_then(|heartbeats| agent.start_uplink(heartbeats, server.origin(), updates));
     agent.start_health_reports(&server, installer.clone());
@@ -121,9 +138,12 @@ async fn run_until(
     service::systemd::notify_ready();
     daemon::record_until_stopped(&agent.workers, &mut server, &agent.config, heartbeats.as_deref()).await;
 
+    let is_installing = trial::is_installation_under_way(&installer);
+    // A signal to stop outranks a request to restart.
+    let is_requested = agent.workers.is_restart_requested() && !stop.token.is_cancelled();
     // While this agent still records, so that a standby can take over without a gap.
     if let Some(heartbeats) = &heartbeats {
-        let reason = if trial::is_installation_under_way(&installer) {
+        let reason = if is_installing || is_requested {
             ByeReason::Update
         } else if stop.is_restart() || agent.workers.is_restart_due() {
             ByeReason::Restart
@@ -132,6 +152,11 @@ async fn run_until(
         };
         say_goodbye(heartbeats, reason).await;
     }
+    runs.end(match agent.workers.restart_reason() {
+        Some(reason) => reason.to_owned(),
+        None if is_installing => "the agent was stopped for an update".to_owned(),
+        None => "the agent was stopped at its machine".to_owned(),
+    });
     cards.stop().await;
     // Before the recorders, whose last entries must be the last ones of their ledgers.
     stop_threads(disks.into_iter().chain([scrub, retention])).await;
@@ -149,7 +174,13 @@ async fn run_until(
     }
     around_events.stop().await;
     http.ended().await;
-    agent.workers.outcome()
+    // The desk and the cameras' service refer to each other, which would keep the archive open.
+    agent.cameras.support.send_replace(None);
+    match agent.workers.is_restart_requested() {
+        true if stop.token.is_cancelled() => Ok(()),
+        true => Err(RestartRequested.into()),
+        false => agent.workers.outcome(),
+    }
 }
 
 async fn say_goodbye(heartbeats: &HeartbeatSender, reason: ByeReason) {
@@ -489,7 +520,21 @@ impl Agent {
             clock: self.hub.as_ref().map(|hub| hub.clock.clone()),
             identity: self.identity(),
             origin: server.origin(),
+            forecast: Arc::default(),
         }
+    }
+
+    fn open_support_desk(&self, surface: AgentApiSources, runs: Arc<Runs>, config_file: PathBuf) {
+        let desk = SupportDesk {
+            config: self.config.clone(),
+            config_file,
+            runs,
+            statuses: surface.statuses.clone(),
+            workers: self.workers.clone(),
+            status: Box::new(move || surface.diagnosed_status()),
+            restarting: Default::default(),
+        };
+        self.cameras.support.send_replace(Some(Arc::new(desk)));
     }
 
     fn identity(&self) -> Option<Identity> {

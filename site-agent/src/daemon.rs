@@ -96,6 +96,7 @@ pub struct AgentApiSources {
     pub identity: Option<Identity>,
     /// Identifies the current run.
     pub origin: OriginId,
+    pub forecast: Arc<ForecastCache>,
 }
 
 impl AgentApiSources {
@@ -103,7 +104,7 @@ impl AgentApiSources {
     /// be used, it is a failed worker in the status, and keeps trying.
     pub fn start(self) -> Task {
         let (workers, stop) = (self.workers.clone(), self.workers.shutdown_token());
-        let (view, foreseen) = (Arc::new(self.view()), Arc::<ForecastCache>::default());
+        let (view, foreseen) = (Arc::new(self.view()), self.forecast.clone());
         let forecast = Forecaster {
             view: view.clone(),
             site: self.config.now().site.id.clone(),
@@ -116,10 +117,8 @@ impl AgentApiSources {
             Box::pin(forecast.run(foreseen, worker))
         });
         if let Some(heartbeats) = self.heartbeats.clone() {
-            let (sources, foreseen) = (self.clone(), foreseen.clone());
-            let look = move || {
-                serve::diagnosed(Status::Site(Box::new(sources.status(&foreseen)))).problems().to_vec()
-            };
+            let sources = self.clone();
+            let look = move || sources.diagnosed_status().problems;
             workers.keep_running(
                 "problems for the hub",
                 (heartbeats, Arc::new(look)),
@@ -269,6 +268,13 @@ impl AgentApiSources {
 
     fn is_loss_accepted(&self) -> bool {
         self.line().is_some_and(|line| line.is_loss_accepted())
+    }
+
+    /// The status with its problems, as the API gives it. May read the disk.
+    pub(crate) fn diagnosed_status(&self) -> AgentStatus {
+        let status = self.status(&self.forecast);
+        let problems = serve::diagnosed(Status::Site(Box::new(status.clone()))).problems().to_vec();
+        AgentStatus { problems, ..status }
     }
 
     fn status(&self, forecast: &ForecastCache) -> AgentStatus {

@@ -13,6 +13,7 @@
 //! | [`pairs`] | offers the cameras to a partner, and decides what this machine records as one |
 //! | [`hub_settings`] | saves and guards what the hub sets for this site |
 //! | [`updates`] | downloads packages from the hub, and hands them to the installer |
+//! | [`support`] | sends its log to a support desk, and restarts on request |
 //! | [`join`] | makes this machine a site of a hub |
 //! | [`daemon`] | status page, metrics, and shutdown |
 //! | [`reload`] | reloads the configuration while the agent runs |
@@ -46,6 +47,7 @@ pub mod reload;
 pub mod signing;
 pub mod startup;
 pub mod storage;
+pub mod support;
 mod trial;
 pub mod updates;
 pub mod uplink;

@@ -2,6 +2,7 @@
 
 mod decrypt;
 
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -17,13 +18,14 @@ use service::config::{ConfigProblem, ValidationResult};
 use service::signals::Signals;
 use service::startup::{report, run_all_checks};
 use site_agent::config::{self, SiteConfig};
+use site_agent::support::RestartRequested;
 use site_agent::{agent, gateway, join, signing, startup, storage};
 
 fn main() -> ExitCode {
     service::allocator::share_one_heap();
     serve::set_web_interface(web::files!());
     let done = match cli::parse::<Arguments>(stamp::commit!()).command {
-        Command::Run(arguments) => run(&arguments.config).map(|()| true),
+        Command::Run(arguments) => run(&arguments.config).map(|()| true).map_err(restart_if_requested),
         Command::Join { line, site, update_keys, proxy, config } => {
             join::join(&config.config, (&line, &proxy), site, &update_keys)
                 .inspect(|done| println!("{done}"))
@@ -42,6 +44,19 @@ fn main() -> ExitCode {
         Command::Verify(verify) => run_verify(&verify.dir, &verify.disks, verify.json),
     };
     cli::exit_code("site-agent", done)
+}
+
+/// systemd starts the agent again by itself. Anything else may not, and then the site would stay without a recorder.
+fn restart_if_requested(ended: anyhow::Error) -> anyhow::Error {
+    if !ended.is::<RestartRequested>() || service::systemd::is_supervised() {
+        return ended;
+    }
+    let mut words = std::env::args_os();
+    let name = words.next().unwrap_or_default();
+    // The name may be all that finds a program which a package has replaced meanwhile.
+    let program =
+        std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| name.clone().into());
+    ended.context(std::process::Command::new(program).arg0(name).args(words).exec())
 }
 
 fn check(file: &Path, cameras: bool) -> ValidationResult<SiteConfig> {

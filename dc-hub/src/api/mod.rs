@@ -7,6 +7,7 @@
 //! | `footage_checks` | compares footage with retention and hours, for the status | how either is judged |
 //! | `node_status` | the state of this node, for the API, health and metrics | who asks |
 //! | `nodes` | the routes that list the nodes and say how far the object store is | how they report |
+//! | `support` | the routes of a support desk: logs, restarts and bug reports | what a site allows |
 //! | `topics` | what a hub adds to the stream of changes | who listens |
 
 mod alert_test;
@@ -16,4 +17,5 @@ pub(crate) mod node_status;
 mod nodes;
 mod other_nodes;
 pub mod routes;
+mod support;
 pub(crate) mod topics;

@@ -48,6 +48,7 @@ use crate::api::node_status::NodeStatus;
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
 use crate::api::other_nodes::stills::HubStills;
+use crate::api::support::{self, SupportApi};
 use crate::compat;
 use crate::ingest::downlink::Downlink;
 use crate::ingest::joining::{self, JoinService};
@@ -117,8 +118,8 @@ pub(crate) async fn start(
     let holds = holds::http::HoldApiState::start(node, keepers, tails.clone(), other_nodes.clone());
     let more =
         routes(downlink, &storage, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
-    let more =
-        more.merge(provision::routes().with_state(downlink.provisioning.start(log, audit.clone(), workers)));
+    let provisioner = downlink.provisioning.start(log, audit.clone(), workers);
+    let more = more.merge(provision::routes().with_state(provisioner.clone()));
     let more = more.merge(alert_test::routes().with_state(AlertTester::start(
         running_config.clone(),
         &alerts,
@@ -196,6 +197,8 @@ pub(crate) async fn start(
         watched,
         config.release,
     )));
+    let more =
+        more.merge(support::routes().with_state(SupportApi::start(provisioner, node_status.clone(), relay)));
     let more = more.merge(nodes::routes().with_state(node_status));
     let is_witness = config.control.role != decide::control::NodeRole::Full;
     let intake = serve::EventIntake::new(serve::IntakePlace::Vault { is_witness });

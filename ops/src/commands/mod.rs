@@ -58,6 +58,7 @@ mod site_list;
 mod site_settings;
 pub mod status;
 pub mod store;
+pub mod support;
 mod table;
 mod target;
 mod time;

@@ -1,4 +1,4 @@
-//! `holdfast site add`, `replace`, `cancel`, `allow`, `accept-line` and `remove`.
+//! `holdfast site add`, `replace`, `cancel`, `allow`, `accept-line` and `remove`, and the other subcommands' names.
 
 use api::control::SiteRequest;
 use api::joining::{CameraNetworks, SiteTokenRequest};
@@ -61,6 +61,10 @@ pub enum Action {
     List(super::site_list::Args),
     /// Show the settings that are in force for a site and its cameras, each with its source and any wait
     Settings(super::site_settings::Args),
+    /// Show a recorder's recent log, why it has last started, and its load, memory, temperature and disks
+    Logs(super::support::LogArgs),
+    /// Restart a site's agent while its standby records. It first says what won't be recorded, and asks
+    Restart(super::support::RestartArgs),
 }
 
 #[derive(clap::Args, Clone, Debug)]
@@ -120,6 +124,8 @@ pub fn run(command: &Action) -> anyhow::Result<bool> {
         Action::AcceptLine { site, undo, common } => {
             common.ask(site, SiteRequest::AcceptLine { undo: *undo })
         }
+        Action::Logs(logs) => logs.run(),
+        Action::Restart(restart) => restart.run(),
         Action::List(list) => super::site_list::run(list),
         Action::Settings(settings) => super::site_settings::run(settings),
         Action::Remove(Remove { site, reason, running, common }) => {

@@ -234,7 +234,7 @@ impl Supervisor {
         let errors = process.end().await;
         tracing::warn!(%site, %stream, module = name, why, ?errors, "a module has failed, and will be started again");
         Ending::Failed(match last_line(&errors) {
-            Some(line) => format!("it {why}; its last message: {line}"),
+            Some(line) => format!("it {why}{}{line}", api::support::MODULE_OUTPUT),
             None => format!("it {why}"),
         })
     }

@@ -5,6 +5,7 @@ use std::io;
 use api::cameras::{
     CameraDiagnosis, CameraSearch, CameraTrial, FoundDevices, JPEG_DATA_URL_PREFIX, TestedStream,
 };
+use api::support::RecorderLog;
 use audit::{LogHead, OwnRecords};
 use catalog::keep::SiteKeep;
 use catalog::settings::{SettingsReport, SiteSettings};
@@ -67,6 +68,30 @@ pub enum Request {
     },
     /// A site that encrypts or has encrypted answers once its request differs from the known one. Others never answer.
     Keys(Box<KeyOffer>),
+    Support(SupportRequest),
+}
+
+/// What a support desk asks of a site.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum SupportRequest {
+    /// The newest lines of its log, with its starts and the state of its machine.
+    Log {
+        lines: u32,
+    },
+    /// Its status and its configuration file, without secrets.
+    Overview,
+    Restart(RestartRequest),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RestartRequest {
+    /// A node sends a request again if the connection ends before the answer. The site carries out each id only once.
+    pub id: u64,
+    /// `None` for the agent.
+    pub camera: Option<String>,
+    /// Who has asked.
+    pub by: String,
+    pub dry_run: bool,
 }
 
 /// In one [`KeyRequest`].
@@ -164,6 +189,15 @@ pub enum Response {
     NoMulticast(String),
     Audit(OwnRecords),
     Keys(KeyRequest),
+    Log(Box<RecorderLog>),
+    Overview {
+        status: serde_json::Value,
+        settings: serde_json::Value,
+    },
+    /// The site's recording of these cameras is interrupted, or would be.
+    Restarts(Vec<String>),
+    /// The site doesn't allow the restart, or the camera hasn't carried it out.
+    Refused(String),
     Rejected(Rejection),
     /// Nothing was changed. The request may succeed later.
     Failed(String),

@@ -23,7 +23,7 @@ use provision::messages::{Request, Response, catalog_digest};
 use provision::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
 use serve::{ApiError, ErrorKind};
 use service::state_file::StateFile;
-use tokio::sync::{Mutex, Semaphore, SetOnce};
+use tokio::sync::{Mutex, Semaphore, SetOnce, watch};
 use wire::SiteId;
 
 pub(crate) use handover::Handover;
@@ -33,6 +33,7 @@ pub use store::CameraStore;
 use store::SaveError;
 
 use crate::encryption::Encryption;
+use crate::support::SupportDesk;
 
 /// Searches, previews and pictures that run at once. They compete with recording for the processor.
 const INSPECTIONS_MAX: usize = 4;
@@ -52,6 +53,8 @@ pub struct CameraService {
     tested: Arc<Mutex<VecDeque<ChangeTest>>>,
     /// Set once the audit log is open.
     pub(crate) audit: Arc<SetOnce<audit::Outbox>>,
+    /// `None` while the agent starts or ends.
+    pub(crate) support: watch::Sender<Option<Arc<SupportDesk>>>,
     pub(crate) encryption: Arc<Encryption>,
 }
 
@@ -64,6 +67,7 @@ impl CameraService {
             inspections: Arc::new(Semaphore::new(INSPECTIONS_MAX)),
             tested: Arc::default(),
             audit: Arc::default(),
+            support: watch::Sender::default(),
         }
     }
 
@@ -99,6 +103,17 @@ impl CameraService {
             Request::Audit { stored } => {
                 let records = self.audit.wait().await.next(stored).await;
                 return records.map_or_else(|error| Response::Failed(error.to_string()), Response::Audit);
+            }
+            Request::Support(request) => {
+                let desk = self
+                    .support
+                    .subscribe()
+                    .wait_for(Option::is_some)
+                    .await
+                    .ok()
+                    .and_then(|desk| desk.clone());
+                let Some(desk) = desk else { return Response::Failed("the agent is stopping".to_owned()) };
+                tokio::spawn(desk.answer(request))
             }
             Request::Restore(copy) => tokio::spawn(service.restore(copy)),
             Request::Apply(change) => tokio::spawn(service.apply_from_hub(change)),

@@ -26,6 +26,9 @@ pub const FLEET_KEEP_DAYS_MIN_RANGE: RangeInclusive<f64> = 0.0..=36_500.0;
 pub const SHORTEN_AFTER_S: u64 = 86_400;
 /// Up to a year.
 pub const SHORTEN_AFTER_S_RANGE: RangeInclusive<u64> = 1..=31_536_000;
+/// Enough to try the agent and a camera twice, and too few to keep a shop blind.
+pub const RESTARTS_PER_HOUR: u64 = 4;
+pub const RESTARTS_PER_HOUR_RANGE: RangeInclusive<u64> = 0..=60;
 
 /// `pair.cameras_max`
 pub const PAIR_CAMERAS_MAX: u64 = 64;

@@ -21,6 +21,8 @@ pub struct FleetConfig {
     pub shorten_after: Duration,
     /// Whether the hub may loosen the `never` and `tier = "none"` that it has set.
     pub unlock: bool,
+    /// How often the hub may restart the agent or a camera.
+    pub restarts_per_hour: u64,
     pub stated: StatedKeys,
     /// For the hub's windows.
     pub window_spread: Duration,
@@ -66,6 +68,12 @@ pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Valida
         keep_days_min: floor.unwrap_or(defaults::FLEET_KEEP_DAYS_MIN),
         shorten_after: Duration::from_secs(shorten_after_s),
         unlock: check.flag(section.unlock, false),
+        restarts_per_hour: check.integer(
+            "fleet.restarts_per_hour",
+            section.restarts_per_hour,
+            defaults::RESTARTS_PER_HOUR,
+            defaults::RESTARTS_PER_HOUR_RANGE,
+        ),
         stated: StatedKeys {
             time_zone: file.site.as_ref().is_some_and(|site| site.time_zone.is_some()),
             windows: uplink.is_some_and(|uplink| uplink.window.is_some()),

@@ -67,6 +67,7 @@ pub(super) struct FleetSection {
     pub(super) keep_days_min: Option<Number>,
     pub(super) shorten_after_s: Option<Integer>,
     pub(super) unlock: Option<Flag>,
+    pub(super) restarts_per_hour: Option<Integer>,
 }
 
 #[derive(Deserialize, Default)]

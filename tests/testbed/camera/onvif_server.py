@@ -148,6 +148,8 @@ class Service:
             told = "<tds:Manufacturer>Holdfast</tds:Manufacturer><tds:Model>Test Bed</tds:Model>"
             told += f"<tds:SerialNumber>{self.serial()}</tds:SerialNumber>"
             return 200, envelope(f"<tds:GetDeviceInformationResponse>{told}</tds:GetDeviceInformationResponse>")
+        if asked == "SystemReboot":
+            return 200, envelope("<tds:SystemRebootResponse><tds:Message>Soon</tds:Message></tds:SystemRebootResponse>")
         if "GetNetworkInterfaces" in body:
             told = f"<tt:Info><tt:HwAddress>{self.stated('mac', self.mac())}</tt:HwAddress></tt:Info>"
             told = f'<tds:NetworkInterfaces token="eth0">{told}</tds:NetworkInterfaces>'

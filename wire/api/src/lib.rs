@@ -33,6 +33,7 @@ pub mod rtsp;
 pub mod spreadsheet;
 pub mod status;
 pub mod store;
+pub mod support;
 pub mod updates;
 
 pub use outcome::Outcome;

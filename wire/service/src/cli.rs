@@ -31,8 +31,7 @@ pub fn parse<A: clap::Parser>(commit: Option<&'static str>) -> A {
 /// Starts logging to standard error, one line per event. `HOLDFAST_LOG` sets the levels; the default is
 /// `info`.
 pub fn init_logging() {
-    // openraft logs each of its steps at every level. What matters is logged by our own crate.
-    let info = || Targets::new().with_default(tracing::Level::INFO).with_target("openraft", LevelFilter::OFF);
+    let info = || log_filter::usual(LevelFilter::INFO);
     let asked = std::env::var("HOLDFAST_LOG").ok();
     let filter = asked.as_deref().map(str::parse::<Targets>);
     // No colour codes in log files.
@@ -47,7 +46,10 @@ pub fn init_logging() {
     let filter = filter_fn(move |event| log_filter::selects(&asked, event.target(), *event.level()))
         .with_max_level_hint(finest.unwrap_or(LevelFilter::OFF));
     // A second initialization, in tests, has no effect.
-    let _ = tracing_subscriber::registry().with(lines).with(filter).try_init();
+    let _ = tracing_subscriber::registry()
+        .with(crate::recent_log::layer())
+        .with(lines.with_filter(filter))
+        .try_init();
     if unread {
         tracing::warn!("ignoring invalid HOLDFAST_LOG; valid examples are `info` and `info,wire=debug`");
     }

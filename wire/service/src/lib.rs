@@ -14,6 +14,7 @@
 //! | [`metrics`] | metrics for Prometheus |
 //! | [`private_file`] | replaces a file atomically, readable only by this user |
 //! | [`secret_memory`] | keeps keys out of swap space and core dumps |
+//! | [`recent_log`] | the last lines of the log, for a support desk |
 //! | [`reload`] | reloads the configuration file at a signal |
 //! | [`state_file`] | small state files, with a version and upgrades |
 //! | [`trial`] | keeps a new version from storing what the one before can't open, until it stays |
@@ -34,6 +35,7 @@ mod log_filter;
 mod log_lines;
 pub mod metrics;
 pub mod private_file;
+pub mod recent_log;
 pub mod reload;
 pub mod secret_memory;
 pub mod signals;

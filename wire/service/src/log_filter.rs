@@ -1,7 +1,7 @@
 //! What `HOLDFAST_LOG` selects. A module can be named as it is today, or as it was in release d11159c3.
 
 use tracing::Level;
-use tracing_subscriber::filter::Targets;
+use tracing_subscriber::filter::{LevelFilter, Targets};
 
 /// Today's name and the earlier one. The first that fits counts.
 const MOVED: [(&str, &str); 16] = [
@@ -23,6 +23,12 @@ const MOVED: [(&str, &str); 16] = [
     // Each job logged its failures itself.
     ("service::workers::jobs", "dc_hub"),
 ];
+
+/// Selects everything up to `level`, except for openraft, which logs each of its steps at every level. What matters of those is logged
+/// by our own crate.
+pub(crate) fn usual(level: LevelFilter) -> Targets {
+    Targets::new().with_default(level).with_target("openraft", LevelFilter::OFF)
+}
 
 fn earlier_name(target: &str) -> Option<String> {
     MOVED.iter().find_map(|(now, then)| {

@@ -20,6 +20,11 @@ pub fn notify_ready() {
     }
 }
 
+/// Whether systemd has started this daemon as a service that reports to it, and so starts it again when it ends.
+pub fn is_supervised() -> bool {
+    std::env::var_os("NOTIFY_SOCKET").is_some()
+}
+
 /// Lets the watchdog end a daemon that gets stuck in a shutdown of its own. systemd limits only the stops that it has asked for.
 pub(crate) fn stop_feeding_watchdog() {
     FEEDS_WATCHDOG.store(false, Ordering::Relaxed);

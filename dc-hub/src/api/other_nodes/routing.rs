@@ -66,6 +66,8 @@ fn destination(method: &Method, route: &str) -> Option<Destination> {
     Some(match of_site.strip_prefix("cameras/{camera}/") {
         Some("diagnosis" | "fetch" | "multicast.sdp") => Destination::Keeper,
         Some("certificate" | "device") => Destination::KeeperIfUp,
+        // Every node has a connection to the site.
+        Some("restart") => return None,
         Some(_) => Destination::Server,
         None => match of_site {
             "exports" | "masked-copies" | "event-marks" => Destination::Server,

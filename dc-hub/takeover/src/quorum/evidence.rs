@@ -99,7 +99,7 @@ fn of_decision(site: &SiteRecord, decision: &AuthorityDecision) -> Vec<EvidenceS
         AuthorityReason::PlannedOutage(plan) if plan.is_update() => {
             vec![EvidenceStep::decision(
                 at,
-                format!("The site's recorder was stopped for an update: {outcome}"),
+                format!("The site's recorder was stopped for an update or a requested restart: {outcome}"),
             )]
         }
         AuthorityReason::PlannedOutage(PlannedOutage::Goodbye { .. }) => {

@@ -21,7 +21,7 @@ use crate::standby::CameraProtection;
 
 impl Quorum {
     /// `None` if the site is not in the control log.
-    pub(super) fn explain(&self, site: &SiteId) -> Option<shown::SiteExplanation> {
+    pub fn explain(&self, site: &SiteId) -> Option<shown::SiteExplanation> {
         let state = self.log().state();
         let known = state.site(site)?;
         let (snapshot, reported) = (self.cameras().latest(), self.sites.heard_of(site).map(Into::into));

@@ -24,6 +24,8 @@ pub enum Action {
     Rollback(Rollback),
     /// Print what the recorder and a camera have said to each other, for a bug report; without passwords or pictures
     Diagnose(Diagnose),
+    /// Restart a camera through ONVIF. It first says what won't be recorded, and asks
+    Restart(Restart),
     /// Confirm the new TLS certificate of a camera, so that it is recorded again
     Trust(Trust),
     /// Accept the device that has replaced a camera at its address
@@ -43,6 +45,7 @@ impl Action {
             | Self::Remove(Remove { site, .. })
             | Self::Rollback(Rollback { site, .. })
             | Self::Diagnose(Diagnose { site, .. })
+            | Self::Restart(Restart { site, .. })
             | Self::Trust(Trust { site, .. })
             | Self::Accept(Accept { site, .. })
             | Self::Url(Watch { site, .. })
@@ -60,6 +63,17 @@ pub struct Site {
     pub(super) site: String,
     #[command(flatten)]
     pub(super) common: CommonArgs,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub struct Restart {
+    /// Camera ID
+    #[arg(index = 2, value_parser = slug)]
+    pub(super) camera: String,
+    #[command(flatten)]
+    pub(super) options: crate::commands::support::RestartOptions,
+    #[command(flatten)]
+    site: Site,
 }
 
 #[derive(clap::Args, Clone, Debug)]

@@ -64,6 +64,10 @@ impl Session<'_> {
                 let path = format!("cameras/{}/diagnosis", diagnose.camera);
                 self.show(self.get(&path)?, render::diagnosis)
             }
+            Action::Restart(restart) => {
+                let path = self.path(&format!("cameras/{}/restart", restart.camera));
+                restart.options.run(&self.client, &self.site.common, &path).map(drop)
+            }
             Action::Trust(trust) => {
                 let path = format!("cameras/{}/certificate", trust.camera);
                 let body = ConfirmedCertificate { fingerprint: trust.fingerprint };

@@ -83,6 +83,9 @@ impl<'a> GapExplainer<'a> {
         if own.awaits_entries {
             return Some(SpanKind::Pending { detail: "not received yet".to_owned() });
         }
+        if let Some(note) = &own.stop_note {
+            return Some(gap(GapCause::Stopped, note));
+        }
         Some(own.end.map_or_else(|| self.after_live_run(at), after))
     }
 

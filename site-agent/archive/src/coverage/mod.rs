@@ -225,6 +225,9 @@ pub struct RecorderRun {
     /// It has ended, but later than `last`: the site is still sending its entries.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_entries: bool,
+    /// Who has had it stopped, in its own words. `None` unless a person has asked for that through the hub.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop_note: Option<String>,
 }
 
 /// How a run ended.

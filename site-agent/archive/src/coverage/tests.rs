@@ -46,6 +46,7 @@ fn run(origin: u8, opened: i64, last: i64, ended: bool) -> RecorderRun {
         end: ended.then_some(RunEndReason::Crashed),
         by_site: true,
         awaits_entries: false,
+        stop_note: None,
     }
 }
 

@@ -187,7 +187,25 @@ impl<'a> SiteRunIndex<'a> {
             end,
             by_site: ledger.by_site,
             awaits_entries: self.archive.awaits_entries(&self.site, &ledger.id),
+            stop_note: if end == Some(RunEndReason::Stopped) && ledger.by_site {
+                self.stop_note(ledger)?
+            } else {
+                None
+            },
         }))
+    }
+
+    /// Returns the text of the event with which the recorder has stopped, if that is its last entry and has one.
+    fn stop_note(&self, ledger: &Ledger) -> Result<Option<String>> {
+        let last = self.archive.entry(&ledger.id, Seq(ledger.next.saturating_sub(1)))?;
+        Ok(match last.as_ref().and_then(|entry| entry.kind()) {
+            Some(wire::proto::entry::Kind::Event(event))
+                if event.kind == STOPPED && !event.body.is_empty() =>
+            {
+                Some(wire::text::excerpt(&String::from_utf8_lossy(&event.body)))
+            }
+            _ => None,
+        })
     }
 
     /// When any stream of a run was stopped without writing anything afterwards.

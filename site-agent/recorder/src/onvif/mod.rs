@@ -25,6 +25,7 @@ mod junk;
 mod multicast;
 mod profiles;
 pub(crate) mod recordings;
+mod restart;
 mod soap;
 mod streams;
 mod tunneled;
@@ -34,6 +35,8 @@ pub use discovery::{Device, discover};
 pub(crate) use identity::identify;
 pub(crate) use multicast::MulticastAnswer;
 pub use profiles::VideoFormat;
+pub use restart::RestartAnswer;
+pub(crate) use restart::restart;
 pub use streams::{DeviceCamera, DeviceStreams, InspectError, inspect};
 
 use std::fmt;

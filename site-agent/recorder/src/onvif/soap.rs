@@ -33,6 +33,8 @@ pub(super) enum Request<'a> {
     Device,
     /// The network interfaces, with their MAC addresses.
     Interfaces,
+    /// Restarts the whole device.
+    Restart,
     MediaService,
     Profiles,
     /// The RTSP URL of this profile.
@@ -89,6 +91,7 @@ impl Request<'_> {
             Self::Clock => "http://www.onvif.org/ver10/device/wsdl/GetSystemDateAndTime",
             Self::Device => "http://www.onvif.org/ver10/device/wsdl/GetDeviceInformation",
             Self::Interfaces => "http://www.onvif.org/ver10/device/wsdl/GetNetworkInterfaces",
+            Self::Restart => "http://www.onvif.org/ver10/device/wsdl/SystemReboot",
             Self::MediaService | Self::EventService => {
                 "http://www.onvif.org/ver10/device/wsdl/GetCapabilities"
             }
@@ -132,6 +135,7 @@ impl Request<'_> {
             Self::Clock => format!("<GetSystemDateAndTime xmlns=\"{tds}\"/>"),
             Self::Device => format!("<GetDeviceInformation xmlns=\"{tds}\"/>"),
             Self::Interfaces => format!("<GetNetworkInterfaces xmlns=\"{tds}\"/>"),
+            Self::Restart => format!("<SystemReboot xmlns=\"{tds}\"/>"),
             Self::MediaService => {
                 format!("<GetCapabilities xmlns=\"{tds}\"><Category>Media</Category></GetCapabilities>")
             }

@@ -104,6 +104,11 @@ pub fn load_with_old_keys<T: DeserializeOwned, Old: DeserializeOwned>(
     LoadedConfig { value, problems, source }
 }
 
+/// Returns the file's content without any check, and without what the environment overrides.
+pub fn read_as_json(file: &Path) -> Result<serde_json::Value, String> {
+    read(file)?.try_deserialize().map_err(|error| error.to_string())
+}
+
 fn read(file: &Path) -> Result<Config, String> {
     let text = file::read_text(file, file::CONFIGURATION).map_err(|error| match error.is_missing() {
         true => "there is no such file; create one with `holdfast init`, or choose another with --config"

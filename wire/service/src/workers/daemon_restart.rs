@@ -24,6 +24,8 @@ pub(super) struct DaemonRestart {
     has_dead_worker: CancellationToken,
     /// Why the daemon is ending, if it ends in order to be started again.
     reason: OnceLock<String>,
+    /// Whether a person has asked for that.
+    is_requested: AtomicBool,
 }
 
 impl Workers {
@@ -46,6 +48,28 @@ impl Workers {
         self.restart.reason.get_or_init(|| reason.to_string());
         crate::systemd::stop_feeding_watchdog();
         self.shutdown.cancel();
+    }
+
+    /// Like [`Self::restart_daemon`], because a person has asked for it. `delay` lets the answer leave first.
+    pub fn restart_on_request(&self, reason: String, delay: Duration) {
+        tracing::info!("{reason}");
+        self.restart.is_requested.store(true, Ordering::Relaxed);
+        self.restart.reason.get_or_init(|| reason);
+        crate::systemd::stop_feeding_watchdog();
+        let shutdown = self.shutdown.clone();
+        tokio::spawn(async move {
+            tokio::time::sleep(delay).await;
+            shutdown.cancel();
+        });
+    }
+
+    pub fn is_restart_requested(&self) -> bool {
+        self.restart.is_requested.load(Ordering::Relaxed)
+    }
+
+    /// Why the daemon is shutting down in order to be started again, if it is.
+    pub fn restart_reason(&self) -> Option<&str> {
+        self.restart.reason.get().map(String::as_str)
     }
 
     /// Whether the daemon is shutting down in order to be started again.

@@ -51,7 +51,9 @@ pub use crate::onvif::OnvifClient;
 pub use crate::onvif::detections::fuzz_detections;
 #[doc(hidden)]
 pub use crate::onvif::fuzz_response_parsers as fuzz_onvif_response;
-pub use crate::onvif::{Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect};
+pub use crate::onvif::{
+    Device, DeviceCamera, DeviceStreams, InspectError, RestartAnswer, VideoFormat, discover, inspect,
+};
 pub use crate::source::access::tunnel::{ByteStream, TunnelDialer};
 pub use crate::source::access::{AddressError, AllowedAddresses, own_addresses};
 pub use crate::source::device::{CameraDevice, DeviceRegistry, FailedLoginLimit, RoomFor};
@@ -156,6 +158,11 @@ pub struct CameraSessionOptions {
     /// Ends such a delay, except after a refused login: another client has freed the camera's session.
     pub connect_now: Arc<Notify>,
     pub observer: Arc<StreamObserver>,
+}
+
+/// Asks the stream's device to restart, through ONVIF.
+pub async fn restart_device(camera: &CameraSessionOptions) -> RestartAnswer {
+    crate::onvif::restart(camera.onvif()).await
 }
 
 impl CameraSessionOptions {

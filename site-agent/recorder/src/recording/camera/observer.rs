@@ -26,6 +26,8 @@ use crate::source::stream::Stream;
 const USUAL_FPS: f32 = 25.0;
 /// Of an interruption, no more than this counts as frame loss. A longer one is reported as what it is.
 const INTERRUPTION_MAX: Duration = Duration::from_secs(100);
+/// A failure this long after a requested restart of the camera is put down to that.
+const RESTART_MAX: Duration = Duration::from_secs(600);
 /// Further messages are dropped while so many wait to be read for detections.
 const METADATA_QUEUE: usize = 256;
 
@@ -68,6 +70,10 @@ struct Observed {
     other_device: Option<OtherDevice>,
     /// When the recording was last decoded, and what that has shown.
     decoded: Option<(UnixMicros, StreamFlaws)>,
+    /// Who has had the camera restarted, in words, and when.
+    restart_note: Option<(Instant, String)>,
+    /// Who has had the recorder restarted, in words.
+    stop_note: Option<String>,
 }
 
 impl StreamObserver {
@@ -164,6 +170,28 @@ impl StreamObserver {
         self.observed.lock().card = card.into();
     }
 
+    /// Has the gaps of the next minutes say that the camera was restarted, and for whom.
+    pub fn set_restart_note(&self, note: Option<&str>) {
+        self.observed.lock().restart_note = note.map(|note| (clock::now(), note.to_owned()));
+    }
+
+    /// Returns the detail of a failure, after that note if it is recent.
+    pub(crate) fn with_restart_note(&self, detail: String) -> String {
+        match &self.observed.lock().restart_note {
+            Some((at, note)) if clock::since(*at) < RESTART_MAX => format!("{note}; {detail}"),
+            _ => detail,
+        }
+    }
+
+    /// Has the gap after the recorder's coming stop say this, instead of only that it was stopped.
+    pub fn set_stop_note(&self, note: &str) {
+        self.observed.lock().stop_note = Some(note.to_owned());
+    }
+
+    pub(crate) fn stop_note(&self) -> Option<String> {
+        self.observed.lock().stop_note.clone()
+    }
+
     pub fn detectors(&self) -> &Detectors {
         &self.detectors
     }
@@ -225,7 +253,7 @@ impl StreamObserver {
     ) {
         self.add_metadata(Metadata::SessionEnded);
         let mut observed = self.observed.lock();
-        observed.transcripts[1].iter().for_each(|transcript| transcript.end(why));
+        observed.transcripts[1].iter().for_each(|transcript| transcript.note(why));
         observed.unconfirmed_certificate = unconfirmed_certificate;
         observed.is_interrupted = is_accident;
     }

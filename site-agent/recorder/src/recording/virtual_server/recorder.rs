@@ -197,12 +197,15 @@ impl Recorder {
         let now = arrival_now();
         // If the camera failed before the stop, the gap keeps that cause.
         let stop_reason = stop_reason();
+        let observer = self.context.status.lock().observer.clone();
+        let note = observer.stop_note().filter(|_| stop_reason == StopReason::Stopped);
         if self.covered != covered {
-            self.cause = stop_reason.gap();
+            let (cause, usual) = stop_reason.gap();
+            self.cause = (cause, note.clone().unwrap_or(usual));
         }
         self.follow_clock(now);
         self.enter_gap(now.wall);
-        self.append_event(stop_reason.event(), "text/plain", bytes::Bytes::new(), now.wall);
+        self.append_event(stop_reason.event(), "text/plain", note.unwrap_or_default().into(), now.wall);
         RecorderState {
             number: self.next_segment,
             opened: self.opened,
@@ -301,6 +304,9 @@ impl Recorder {
             CameraEvent::Down { cause, problem, detail } => {
                 self.finish_segment();
                 self.unrecorded_since_us = None;
+                let observer = self.context.status.lock().observer.clone();
+                let detail =
+                    if cause == GapCause::NotScheduled { detail } else { observer.with_restart_note(detail) };
                 self.report_not_recorded(cause, problem, detail);
             }
         }

@@ -1,18 +1,20 @@
 //! The dialogue of one session and the headers of its first packets, for a bug report: no secrets, no pictures.
 
-use std::fmt::{Display, Write};
+use std::collections::VecDeque;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Instant;
 
 use input::url::without_secrets;
 use parking_lot::Mutex;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use wire::UnixMicros;
 
 use crate::source::stream::Stream;
 
-/// Only the reason for the session's end comes after this.
-const BYTES_MAX: usize = 16 << 10;
+/// The beginning of a session is kept whole up to this size.
+const FIRST_BYTES_MAX: usize = 16 << 10;
+/// After that, so many of the last remarks are kept, and so many of the last other lines. Keep-alives thus push no remark out.
+const LAST_LINES_MAX: usize = 32;
 const LINE_CHARS_MAX: usize = 400;
 /// Of RTP, and the two bytes that say what the payload is.
 const PACKET_HEAD_BYTES: usize = 14;
@@ -29,74 +31,86 @@ const SECRET_LINES: [&str; 10] = [
     "k=",
     "session:",
 ];
-/// A single path segment of this length is taken for a token.
-const TOKEN_CHARS_MIN: usize = 16;
 
 /// Clones share it.
 #[derive(Clone)]
 pub(crate) struct Transcript(Arc<Mutex<Notes>>);
 
 struct Notes {
-    text: String,
+    first: String,
+    /// Each with whether it is a remark.
+    last: VecDeque<(bool, String)>,
+    left_out: u64,
     began: (Instant, UnixMicros),
     secrets: Vec<String>,
 }
 
 impl Transcript {
     pub(crate) fn new(stream: &Stream) -> Self {
-        let password = stream.credentials.iter().map(|login| login.password.reveal());
-        let spellings = password
-            .flat_map(|text| [text.to_owned(), utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()]);
-        let path = stream.url.path().trim_matches('/');
-        let is_token = path.len() >= TOKEN_CHARS_MIN && !path.contains(['/', '.']);
-        let secrets = spellings.chain(is_token.then(|| path.to_owned())).filter(|secret| !secret.is_empty());
         let began = (wire::clock::now(), wire::clock::wall());
-        Self(Arc::new(Mutex::new(Notes { text: String::new(), began, secrets: secrets.collect() })))
+        Self(Arc::new(Mutex::new(Notes::new(began, stream.secrets()))))
     }
 
     /// When it began, and its lines.
     pub(crate) fn read(&self) -> (UnixMicros, String) {
         let notes = self.0.lock();
-        (notes.began.1, notes.text.clone())
+        (notes.began.1, notes.text())
     }
 
     pub(super) fn sent(&self, text: &str) {
-        self.0.lock().add('>', text, BYTES_MAX);
+        self.0.lock().add('>', text);
     }
 
     pub(super) fn received(&self, head: &str, body: &str) {
-        self.0.lock().add('<', &format!("{head}\n{body}"), BYTES_MAX);
+        self.0.lock().add('<', &format!("{head}\n{body}"));
     }
 
     pub(crate) fn note(&self, text: impl Display) {
-        self.0.lock().add('*', &text.to_string(), BYTES_MAX);
-    }
-
-    pub(crate) fn end(&self, why: &str) {
-        self.0.lock().add('*', why, 2 * BYTES_MAX);
+        self.0.lock().add('*', &text.to_string());
     }
 
     pub(super) fn packet(&self, track: &str, bytes: &[u8]) {
         let hex = |word: &[u8]| word.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let head: Vec<_> = bytes[..bytes.len().min(PACKET_HEAD_BYTES)].chunks(4).map(hex).collect();
-        self.0.lock().add('<', &format!("{track}, {} bytes: {}", bytes.len(), head.join(" ")), BYTES_MAX);
+        self.0.lock().add('<', &format!("{track}, {} bytes: {}", bytes.len(), head.join(" ")));
     }
 }
 
 impl Notes {
-    fn add(&mut self, sign: char, text: &str, bytes_max: usize) {
+    fn new(began: (Instant, UnixMicros), secrets: Vec<String>) -> Self {
+        Self { first: String::new(), last: VecDeque::new(), left_out: 0, began, secrets }
+    }
+
+    fn text(&self) -> String {
+        let hole =
+            (self.left_out > 0).then(|| format!("      … * {} lines are left out below\n", self.left_out));
+        self.first.clone()
+            + &hole.unwrap_or_default()
+            + &self.last.iter().map(|(_, line)| line.as_str()).collect::<String>()
+    }
+
+    fn add(&mut self, sign: char, text: &str) {
         let seconds = self.began.0.elapsed().as_secs_f64();
         for line in text.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty()) {
-            if self.text.len() > bytes_max {
-                return;
-            }
             let line = self
                 .secrets
                 .iter()
                 .fold(without_secret_value(line), |line, secret| line.replace(secret, "…"));
             let shown: String =
                 line.chars().take(LINE_CHARS_MAX).map(|c| if c.is_control() { ' ' } else { c }).collect();
-            let _ = writeln!(self.text, "{seconds:7.3} {sign} {shown}"); // a string takes everything
+            self.keep(sign == '*', format!("{seconds:7.3} {sign} {shown}\n"));
+        }
+    }
+
+    fn keep(&mut self, is_remark: bool, line: String) {
+        if self.first.len() <= FIRST_BYTES_MAX {
+            return self.first.push_str(&line);
+        }
+        self.last.push_back((is_remark, line));
+        let mut of_its_kind = self.last.iter().enumerate().filter(|(_, (other, _))| *other == is_remark);
+        if let Some((oldest, _)) = of_its_kind.nth_back(LAST_LINES_MAX) {
+            self.last.remove(oldest);
+            self.left_out += 1;
         }
     }
 }
@@ -108,5 +122,30 @@ fn without_secret_value(line: &str) -> String {
         Some(&"session:") => format!("{} …{}", &line[..8], line.find(';').map_or("", |at| &line[at..])),
         Some(start) => format!("{} …", &line[..start.len()]),
         None => without_secrets(line),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_day_of_keep_alives_pushes_out_neither_the_beginning_nor_the_failure() {
+        let mut notes = Notes::new((wire::clock::now(), UnixMicros(0)), Vec::new());
+        notes.add('>', "DESCRIBE rtsp://camera/main");
+        for round in 0..2880 {
+            notes.add('>', "GET_PARAMETER rtsp://camera/main\r\nCSeq: 9");
+            notes.add('<', "RTSP/1.0 200 OK\r\nCSeq: 9");
+            if round == 1000 {
+                notes.add('*', "packets are missing");
+            }
+        }
+        notes.add('<', "RTSP/1.0 454 Session Not Found");
+        notes.add('*', "the camera has ended the session");
+        let text = notes.text();
+        for kept in ["DESCRIBE", "packets are missing", "454 Session", "has ended", "lines are left out"] {
+            assert!(text.contains(kept), "{kept}");
+        }
+        assert!(text.len() < 2 * FIRST_BYTES_MAX);
     }
 }

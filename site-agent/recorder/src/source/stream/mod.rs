@@ -58,7 +58,22 @@ impl Default for Knowledge {
     }
 }
 
+/// A URL's only path segment is taken for a token from this length on.
+const TOKEN_CHARS_MIN: usize = 16;
+
 impl Stream {
+    /// Returns what gives access to the camera: its password as it is and as in a URL, and a token in its URL's path.
+    pub fn secrets(&self) -> Vec<String> {
+        let password = self.credentials.iter().map(|login| login.password.reveal());
+        let in_url = |text| {
+            percent_encoding::utf8_percent_encode(text, percent_encoding::NON_ALPHANUMERIC).to_string()
+        };
+        let spellings = password.flat_map(|text| [text.to_owned(), in_url(text)]);
+        let path = self.url.path().trim_matches('/');
+        let is_token = path.len() >= TOKEN_CHARS_MIN && !path.contains(['/', '.']);
+        spellings.chain(is_token.then(|| path.to_owned())).filter(|secret| !secret.is_empty()).collect()
+    }
+
     /// Whether URL, login and quirks are equal, so that results for one stream are valid for the other.
     pub fn has_same_access(&self, other: &Self) -> bool {
         (&self.url, &self.credentials, &self.quirks, &self.knowledge)
