@@ -211,13 +211,44 @@ pub(crate) fn open_operations() -> OpenApiRouter<Arc<SiteAuthenticator>> {
 }
 
 pub(crate) fn operations() -> OpenApiRouter<Arc<SiteAuthenticator>> {
-    OpenApiRouter::default().routes(needs(Right::View, Reach::AnySite, routes!(sign_out)))
+    OpenApiRouter::default().routes(needs(Right::View, Reach::AnySite, routes!(sign_out))).routes(needs(
+        Right::View,
+        Reach::AnySite,
+        routes!(renew_session),
+    ))
 }
 
 /// How to sign in here, and the server's time
 #[utoipa::path(get, path = "/about", tag = "accounts", responses((status = 200, body = SignInOptions)))]
 async fn get_about() -> Json<SignInOptions> {
     Json(SignInOptions { is_hub: false, has_openid: false, is_new: false, now_us: wire::clock::wall() })
+}
+
+/// Stay signed in for another 12 hours. Only for accounts that may do nothing but watch live pictures
+#[utoipa::path(post, path = "/session/renewal", tag = "accounts", responses((status = 200, body = api::accounts::SignedIn)))]
+async fn renew_session(
+    State(authenticator): State<Arc<SiteAuthenticator>>,
+    Extension(caller): Extension<Caller>,
+    Extension(client): Extension<RemoteClient>,
+    headers: header::HeaderMap,
+) -> Result<axum::response::Response, ApiError> {
+    // The cookie needn't be what has admitted the caller, so it is checked by itself.
+    let is_valid = |token: &String| {
+        authenticator
+            .caller(&Credentials::Session(token.clone()))
+            .is_some_and(|own| own.name() == caller.name() && own.is_live_only())
+    };
+    let opened =
+        serve::session_cookie(&headers).filter(is_valid).and_then(|token| authenticator.open(&token));
+    let (session, paired) = opened.ok_or_else(|| {
+        ApiError::new(
+            ErrorKind::Refused,
+            "only the session of an account that may do nothing but watch live pictures can be renewed",
+        )
+    })?;
+    let key =
+        paired.map_or(Some(authenticator.key), |site| authenticator.paired_keys.lock().get(&site).copied());
+    client.renew_session(&caller, session, |session| Some(key?.seal(session)))
 }
 
 /// Sign out. All your sessions at this site end

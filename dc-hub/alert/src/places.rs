@@ -1,6 +1,6 @@
 //! Says where the things in a message have happened: names, the site's time zone, and a link.
 
-use api::alerts::{AlertMessage, AlertPlace, AlertedEvent};
+use api::alerts::{AlertEvent, AlertMessage, AlertPlace, AlertedEvent};
 use api::names::SiteNames;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
@@ -52,15 +52,16 @@ pub fn add_places(message: &mut AlertMessage, hub: &HubAddresses, known: &dyn Fn
         *of_event = place(Some(&event.site), Some(&event.camera), &path);
     }
     if let Some(first) = message.events.first() {
-        message.subject = subject_of_events(first, message.events.len() + message.more - 1);
+        message.subject = subject_of_events(message.event, first, message.events.len() + message.more - 1);
     }
 }
 
 /// `Event: motion at Harbour Road, camera Door, 21:44:45 CET, and 2 more`.
-pub(crate) fn subject_of_events(first: &AlertedEvent, others: usize) -> String {
+pub(crate) fn subject_of_events(event: AlertEvent, first: &AlertedEvent, others: usize) -> String {
     let time = local(first.event.start_us, &first.place).strftime("%H:%M:%S %Z").to_string();
     let others = if others > 0 { format!(", and {others} more") } else { String::new() };
-    format!("Event: {} at {}, {time}{others}", kind_of(first), camera_of(first))
+    let heading = if event == AlertEvent::Unacknowledged { "Unacknowledged alarm" } else { "Event" };
+    format!("{heading}: {} at {}, {time}{others}", kind_of(first), camera_of(first))
 }
 
 pub(crate) fn kind_of(alerted: &AlertedEvent) -> String {

@@ -87,8 +87,7 @@ impl AlertSettings {
 
 impl AlertRule {
     pub fn chooses_site(&self, site: &SiteId, labels: &BTreeMap<String, String>) -> bool {
-        (self.sites.is_empty() || self.sites.contains(site))
-            && self.labels.iter().all(|(name, value)| labels.get(name) == Some(value))
+        chooses_site((&self.sites, &self.labels), site, labels)
     }
 
     /// Tells rules with the same channel apart. `None` without filters.
@@ -112,6 +111,16 @@ impl AlertRule {
         };
         json!([self.name, self.filters(), self.after.as_secs(), self.over_after.as_secs(), channel])
     }
+}
+
+/// Whether a rule with these sites and labels is about a site that has `labels`.
+pub(crate) fn chooses_site(
+    (sites, wanted): (&[SiteId], &BTreeMap<String, String>),
+    site: &SiteId,
+    labels: &BTreeMap<String, String>,
+) -> bool {
+    (sites.is_empty() || sites.contains(site))
+        && wanted.iter().all(|(name, value)| labels.get(name) == Some(value))
 }
 
 fn short_hash(value: &Value, bytes: usize) -> String {

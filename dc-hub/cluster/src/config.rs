@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use alert::AlertSettings;
-use alert::config::{AlertSection, AlertSections, MailSection, PingSection, ReportSection};
+use alert::config::{AlarmSection, AlertSection, AlertSections, MailSection, PingSection, ReportSection};
 use archive::disks::DiskConfig;
 use archive::retention::plan::RetentionPolicy;
 use archive::scrub::plan::ScrubRules;
@@ -97,6 +97,8 @@ pub struct HubConfig {
     pub openid: Option<OpenIdConfig>,
     /// Who is told about problems, and how.
     pub alerts: AlertSettings,
+    /// Which events are alarms.
+    pub alarms: Vec<alert::events::AlarmRule>,
     pub release: Release,
 }
 
@@ -178,6 +180,7 @@ pub const HUB_SECTIONS: &[&str] = &[
     "openid",
     "openid.group[0]",
     "alert[0]",
+    "alarm[0]",
     "mail",
     "ping",
     "report",
@@ -233,6 +236,7 @@ struct HubFile {
     audit: Option<AuditSection>,
     openid: Option<OpenIdSection>,
     alert: Option<Vec<AlertSection>>,
+    alarm: Option<Vec<AlarmSection>>,
     mail: Option<MailSection>,
     ping: Option<PingSection>,
     report: Option<ReportSection>,
@@ -353,6 +357,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let alert = file.alert.unwrap_or_default();
     let alerts =
         AlertSections { alert, mail: file.mail, ping: file.ping, report: file.report }.check(&mut check);
+    let alarms = alert::config::check_alarms(file.alarm.unwrap_or_default(), &mut check);
     let requires_second_factor = check.flag(file.accounts.unwrap_or_default().require_second_factor, false);
     let recovery_fingerprint = file.encryption.unwrap_or_default().check(&mut check);
     let approvals = file.approvals.unwrap_or_default().check(&mut check);
@@ -384,6 +389,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             recovery_fingerprint,
             openid,
             alerts,
+            alarms,
             release,
         })
     })();

@@ -199,6 +199,7 @@ pub(crate) async fn start(
     )));
     let more =
         more.merge(support::routes().with_state(SupportApi::start(provisioner, node_status.clone(), relay)));
+    let more = more.merge(alerts::alarms::routes().with_state(alerts.clone()));
     let more = more.merge(nodes::routes().with_state(node_status));
     let is_witness = config.control.role != decide::control::NodeRole::Full;
     let intake = serve::EventIntake::new(serve::IntakePlace::Vault { is_witness });

@@ -5,6 +5,7 @@
 //! This crate does no I/O, and knows neither the control log nor an archive.
 
 pub mod accounts;
+pub mod alarms;
 pub mod alerts;
 pub mod audit;
 pub mod cameras;

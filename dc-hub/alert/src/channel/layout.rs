@@ -69,10 +69,16 @@ pub(super) fn html(message: &AlertMessage) -> String {
     )
 }
 
-/// The subject, and a line for each item that fits.
-pub(super) fn chat_text(message: &AlertMessage) -> String {
+/// The texts of the message's events, in one line.
+pub(super) fn event_text(message: &AlertMessage) -> String {
+    let texts = message.events.iter().filter_map(|alerted| alerted.event.details.text.as_deref());
+    one_line(&Vec::from_iter(texts).join("; "))
+}
+
+/// The subject, and a line for each item that fits beside `reserved` other characters.
+pub(super) fn chat_text(message: &AlertMessage, reserved: usize) -> String {
     let mut lines = vec![one_line(&message.subject)];
-    let mut length = lines[0].chars().count();
+    let mut length = reserved + lines[0].chars().count();
     let line = |paragraph: Paragraph<'_>| {
         let link = paragraph.place.link.as_ref().map(|link| format!(" {}", one_line(link)));
         format!("- {}{}", paragraph.lines[0], link.unwrap_or_default())

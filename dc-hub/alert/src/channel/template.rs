@@ -10,7 +10,8 @@ use serde_json::Value;
 use super::layout;
 
 const BYTES_MAX: usize = 16 << 10;
-const NAMES: [&str; 6] = ["subject", "text", "escaped_text", "event", "severity", "id"];
+const NAMES: [&str; 8] =
+    ["subject", "text", "escaped_text", "event_text", "escaped_event_text", "event", "severity", "id"];
 
 /// It is filled after it was parsed, and in one pass: no value can add a member or another placeholder.
 #[derive(Clone, PartialEq, Eq)]
@@ -41,12 +42,16 @@ impl Template {
     }
 
     pub fn fill(&self, message: &AlertMessage) -> Value {
-        let text = layout::chat_text(message);
+        let event_text = layout::event_text(message);
+        let has_event_text = self.0.to_string().contains("event_text}");
+        let text = layout::chat_text(message, if has_event_text { event_text.chars().count() } else { 0 });
         let mut json = Value::clone(&self.0);
         replace(&mut json, &mut |name| match name {
             "subject" => layout::one_line(&message.subject),
             "text" => text.clone(),
             "escaped_text" => layout::escape_markup(&text),
+            "event_text" => event_text.clone(),
+            "escaped_event_text" => layout::escape_markup(&event_text),
             "event" => layout::word(message.event),
             "severity" => layout::word(message.severity),
             _ => message.id.clone(),

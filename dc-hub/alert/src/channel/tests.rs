@@ -90,7 +90,7 @@ fn an_event_has_names_the_sites_time_and_links_and_webhooks_only_gain_keys() {
     }
     let anchor = format!("<a href=\"https://a.example{}\">", page.replace('&', "&amp;"));
     assert!(html.contains(&anchor) && html.contains("Köln &lt;b&gt;") && !html.contains("<b>"), "{html}");
-    assert!(layout::chat_text(&message).ends_with(&format!("(Europe/Berlin) https://a.example{page}")));
+    assert!(layout::chat_text(&message, 0).ends_with(&format!("(Europe/Berlin) https://a.example{page}")));
     let sent = &json!(message)["events"][0];
     assert!(event.as_object().unwrap().iter().all(|(key, value)| sent[key] == *value), "{sent}");
     assert_eq!([&sent["site_name"], &sent["camera_name"]], ["Köln <b>", "Tür"]);
@@ -111,7 +111,7 @@ fn names_stay_text_in_a_template() {
 
 #[test]
 fn a_chat_text_is_short_and_counts_what_it_leaves_out() {
-    let text = layout::chat_text(&AlertMessage { more: 150, ..message(50) });
+    let text = layout::chat_text(&AlertMessage { more: 150, ..message(50) }, 0);
     let shown = text.lines().filter(|line| line.starts_with("- ")).count();
     assert!(text.chars().count() <= 2000 && (1..50).contains(&shown), "{text}");
     assert!(text.ends_with(&format!("And {} more.", 200 - shown)), "{text}");

@@ -15,7 +15,9 @@ use crate::events::EventFilter;
 const PAUSE_S: u64 = 300;
 /// Site and standby may both find an event, with starts that differ by less than the least.
 const PAUSE_S_RANGE: RangeInclusive<u64> = 2..=86_400;
+const ALARMS_AFTER_S_RANGE: RangeInclusive<u64> = 0..=43_200;
 
+#[derive(Default)]
 pub(super) struct EventKeys {
     pub(super) events: Option<Vec<Text>>,
     pub(super) cameras: Option<Vec<Text>>,
@@ -24,13 +26,16 @@ pub(super) struct EventKeys {
     pub(super) score_min: Option<Number>,
     pub(super) pause_s: Option<Integer>,
     pub(super) picture: Option<Flag>,
+    pub(super) alarms_after_s: Option<Integer>,
 }
 
 impl EventKeys {
     /// `None` for a section about problems.
     pub(super) fn check(self, path: &str, check: &mut Validator) -> Option<EventFilter> {
         let key = |name: &str| format!("{path}.{name}");
-        let Some(kinds) = self.events else {
+        let after_s = |after| check.integer(&key("alarms_after_s"), Some(after), 0, ALARMS_AFTER_S_RANGE);
+        let alarms_after = self.alarms_after_s.map(after_s).map(Duration::from_secs);
+        if self.events.is_none() && alarms_after.is_none() {
             let set = [
                 ("cameras", self.cameras.is_some()),
                 ("hours", self.hours.is_some()),
@@ -43,19 +48,27 @@ impl EventKeys {
                 check.problem(&key(name), "is only for events; add, for example, events = [\"motion\"]");
             }
             return None;
-        };
-        if kinds.is_empty() {
+        }
+        if self.events.as_ref().is_some_and(Vec::is_empty) {
             check.problem(&key("events"), "is empty; name kinds of events, for example [\"motion\"]");
         }
         let time_zone: Option<TimeZone> =
             self.time_zone.and_then(|zone| check.parsed(&key("time_zone"), &zone.0, values::time_zone));
+        // Repeats are one alarm already.
+        let usual_pause_s = if alarms_after.is_some() { *PAUSE_S_RANGE.start() } else { PAUSE_S };
         Some(EventFilter {
-            kinds: filter(&key("events"), Some(kinds).filter(|kinds| !kinds.is_empty()), kind, check),
+            alarms_after,
+            kinds: filter(&key("events"), self.events.filter(|kinds| !kinds.is_empty()), kind, check),
             cameras: filter(&key("cameras"), self.cameras, camera, check),
             hours: filter(&key("hours"), self.hours, periods, check).concat(),
             time_zone,
             score_min: check.number(&key("score_min"), self.score_min, 0.0..=1.0).unwrap_or_default() as f32,
-            pause: Duration::from_secs(check.integer(&key("pause_s"), self.pause_s, PAUSE_S, PAUSE_S_RANGE)),
+            pause: Duration::from_secs(check.integer(
+                &key("pause_s"),
+                self.pause_s,
+                usual_pause_s,
+                PAUSE_S_RANGE,
+            )),
             picture: check.flag(self.picture, true),
         })
     }

@@ -1,5 +1,6 @@
-//! The sections `[[alert]]`, `[mail]`, `[ping]` and `[report]` of a hub's file.
+//! The sections `[[alert]]`, `[[alarm]]`, `[mail]`, `[ping]` and `[report]` of a hub's file.
 
+mod alarms;
 mod events;
 mod mail;
 mod rules;
@@ -18,6 +19,7 @@ use service::config::values::{Integer, Text};
 use crate::channel::Ping;
 use crate::settings::{AlertSettings, ReportSettings};
 
+pub use alarms::{AlarmSection, check_alarms};
 pub use mail::MailSection;
 pub use rules::AlertSection;
 

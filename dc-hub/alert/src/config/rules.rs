@@ -19,7 +19,7 @@ use crate::channel::{Channel, Mail, Mailer, SigningKey, Template, Webhook};
 use crate::events::EventFilter;
 use crate::settings::AlertRule;
 
-const SECTIONS_MAX: usize = 50;
+pub(super) const SECTIONS_MAX: usize = 50;
 const NAME_CHARACTERS_MAX: usize = 64;
 const AFTER_S: u64 = 60;
 const OVER_AFTER_S: u64 = 30;
@@ -47,6 +47,7 @@ pub struct AlertSection {
     score_min: Option<Number>,
     pause_s: Option<Integer>,
     picture: Option<Flag>,
+    alarms_after_s: Option<Integer>,
 }
 
 pub(super) fn check(
@@ -99,19 +100,8 @@ impl AlertSection {
         let events = self.event_filter(path, check);
         let has_both = mail.is_some() && webhook.is_some();
         let name = self.name.and_then(|text| check.parsed(&key("name"), &text.0, name));
-        let sites = filter(
-            &key("sites"),
-            self.sites,
-            |site| SiteId::new(site).map_err(|error| error.to_string()),
-            check,
-        );
+        let (sites, labels) = places(path, self.sites, self.labels, check);
         let kinds = filter(&key("kinds"), self.kinds, kind, check);
-        let mut labels = BTreeMap::new();
-        for (label, value) in self.labels.unwrap_or_default() {
-            labels.extend(
-                check.parsed(&key("labels"), &label, LabelName::new).map(|label| (label.into(), value.0)),
-            );
-        }
         let severity = self.severity.and_then(|text| {
             check.parsed(&key("severity"), &text.0, |text| {
                 word(text).ok_or("must be critical, warning or notice")
@@ -153,7 +143,8 @@ impl AlertSection {
             ("after_s", self.after_s.is_some()),
             ("over_after_s", self.over_after_s.is_some()),
         ];
-        for (name, _) in of_problems.into_iter().filter(|(_, is_set)| *is_set && self.events.is_some()) {
+        let is_about_events = self.events.is_some() || self.alarms_after_s.is_some();
+        for (name, _) in of_problems.into_iter().filter(|(_, is_set)| *is_set && is_about_events) {
             check.problem(
                 &format!("{path}.{name}"),
                 "is only for problems; give those an [[alert]] of their own",
@@ -167,6 +158,7 @@ impl AlertSection {
             score_min: self.score_min.take(),
             pause_s: self.pause_s.take(),
             picture: self.picture.take(),
+            alarms_after_s: self.alarms_after_s.take(),
         };
         keys.check(path, check)
     }
@@ -195,6 +187,21 @@ impl AlertSection {
             self.template.take().and_then(|text| check.parsed(&key("template"), &text.0, Template::parse));
         Some(Webhook { endpoint: endpoint?, key: signing, template })
     }
+}
+
+/// Returns the sites and the labels that a section chooses.
+pub(super) fn places(
+    path: &str,
+    sites: Option<Vec<Text>>,
+    labels: Option<BTreeMap<String, Text>>,
+    check: &mut Validator,
+) -> (Vec<SiteId>, BTreeMap<String, String>) {
+    let site = |site: &str| SiteId::new(site).map_err(|error| error.to_string());
+    let sites = filter(&format!("{path}.sites"), sites, site, check);
+    let label = |(label, value): (String, Text)| {
+        Some((check.parsed(&format!("{path}.labels"), &label, LabelName::new)?.into(), value.0))
+    };
+    (sites, labels.into_iter().flatten().filter_map(label).collect())
 }
 
 fn name(text: &str) -> Result<String, String> {

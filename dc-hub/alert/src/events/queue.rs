@@ -40,7 +40,7 @@ pub struct EventNews {
 
 impl EventQueue {
     pub fn add(&mut self, event: TypedEvent, now: UnixMicros) {
-        let key = format!("events/{}/{}", event.site, event.camera);
+        let key = key_of(&event.site, &event.camera);
         let has_room = self.waiting.len() < CAMERAS_MAX || self.waiting.contains_key(&key);
         if !has_room || event.start_us > now + AHEAD_MAX || now.since(event.start_us) > AGE_MAX {
             return;
@@ -50,6 +50,17 @@ impl EventQueue {
         if let Some(second) = of_camera.keys().nth(1).copied().filter(|_| of_camera.len() > OF_CAMERA_MAX) {
             of_camera.remove(&second);
         }
+    }
+
+    /// False if a camera's event with this start is too old, or no later than one that was told.
+    pub fn may_be_news(
+        told: &LastTold,
+        (site, camera): (&str, &str),
+        start: UnixMicros,
+        now: UnixMicros,
+    ) -> bool {
+        let last = || told.get(&key_of(site, camera)).and_then(|text| text.parse().ok());
+        now.since(start) <= AGE_MAX && last().is_none_or(|last: i64| start.0 > last)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -87,15 +98,25 @@ impl EventQueue {
     }
 }
 
+fn key_of(site: &str, camera: &str) -> String {
+    format!("events/{site}/{camera}")
+}
+
 impl EventNews {
-    pub fn message(&self, id: String, severity: Severity, now: UnixMicros) -> AlertMessage {
+    pub fn message(
+        &self,
+        id: String,
+        event: AlertEvent,
+        severity: Severity,
+        now: UnixMicros,
+    ) -> AlertMessage {
         let alerted =
             |event: &TypedEvent| AlertedEvent { event: event.clone(), place: AlertPlace::default() };
         let events = Vec::from_iter(self.events.iter().take(ITEMS_MAX).map(alerted));
-        let subject = events.first().map(|first| subject_of_events(first, self.events.len() - 1));
+        let subject = events.first().map(|first| subject_of_events(event, first, self.events.len() - 1));
         AlertMessage {
             id,
-            event: AlertEvent::Detected,
+            event,
             severity,
             subject: subject.unwrap_or_default(),
             at_us: now,

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
+use super::alarms::{AlarmCommand, Alarms};
 pub use super::alert_refusal::{ANNOUNCED_MAX, AlertRefusal, RULES_MAX, SILENCES_MAX};
 use super::log_position::LogPosition;
 use super::refusal::CommandRefusal;
@@ -26,6 +27,8 @@ pub struct AlertRecord {
     /// Like [`RuleRecord::progress`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report_progress: Option<String>,
+    #[serde(default, skip_serializing_if = "Alarms::is_empty")]
+    pub alarms: Arc<Alarms>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,6 +97,7 @@ pub enum AlertCommand {
         rule: Option<String>,
         progress: String,
     },
+    Alarms(AlarmCommand),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,6 +116,7 @@ impl AlertRecord {
             && self.silences.is_empty()
             && self.last_report.is_none()
             && self.report_progress.is_none()
+            && self.alarms.is_empty()
     }
 
     pub(super) fn apply(&mut self, at: LogPosition, command: &AlertCommand) -> Result<(), CommandRefusal> {
@@ -178,6 +183,9 @@ impl AlertRecord {
                 self.rule(rule)?.progress = Some(progress.clone())
             }
             AlertCommand::Progress { rule: None, progress } => self.report_progress = Some(progress.clone()),
+            AlertCommand::Alarms(command) => {
+                Arc::make_mut(&mut self.alarms).apply((at.index, at.time), command)?
+            }
         }
         Ok(())
     }

@@ -27,6 +27,7 @@ impl ControlCommand {
             Self::Alerts(command) if matches!(**command, AlertCommand::Progress { .. }) => {
                 LogFormat::DELIVERY_PROGRESS
             }
+            Self::Alerts(command) if matches!(**command, AlertCommand::Alarms(_)) => LogFormat::ALARMS,
             Self::Alerts(_) => LogFormat::FLEET,
             Self::Review(_) => LogFormat::REVIEWS,
             Self::Cases(_) => LogFormat::CASES,

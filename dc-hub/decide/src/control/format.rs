@@ -92,6 +92,8 @@ impl LogFormat {
     pub const DOMAINS: Self = Self(11);
     /// Index objects in the object store are compressed.
     pub const COMPRESSED_OBJECTS: Self = Self(11);
+    /// Guards acknowledge alarms.
+    pub const ALARMS: Self = Self(11);
     pub const NEWEST: Self = Self::LINES;
 
     pub fn is_first(&self) -> bool {

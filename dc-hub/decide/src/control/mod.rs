@@ -17,6 +17,7 @@ pub const OVERLAP_KEYFRAMES: u64 = 2;
 /// Number of colocated hosts that a site may configure.
 pub const COLOCATED_HOSTS_MAX: usize = 8;
 
+pub mod alarms;
 mod alert_refusal;
 pub mod alerts;
 mod apply;

@@ -35,6 +35,7 @@ pub fn public_routes() -> OpenApiRouter<Arc<AccountService>> {
 pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
         .routes(needs(Right::View, Reach::AnySite, routes!(sign_out)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(renew_session)))
         .routes(needs(Right::View, Reach::AnySite, routes!(change_own_password)))
         .routes(needs(Right::View, Reach::Site, routes!(create_access_code, remove_access_code)))
 }
@@ -109,6 +110,20 @@ pub(super) fn own_session(service: &AccountService, headers: &HeaderMap) -> Resu
     })
 }
 
+/// Stay signed in for another 12 hours. Only for accounts that may do nothing but watch live pictures
+#[utoipa::path(post, path = "/session/renewal", tag = "accounts", responses((status = 200, body = SignedIn)))]
+async fn renew_session(
+    State(service): App,
+    Extension(caller): Extension<Caller>,
+    Extension(client): Extension<RemoteClient>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    // A node that has missed a sign-out or a new password would give the session a new beginning, which the others accept.
+    let state = cluster::sharing::current(&service.log).await?;
+    let session = own_session(&service, &headers)?;
+    client.renew_session(&caller, session, |session| Some(state.accounts().session_key()?.seal(session)))
+}
+
 /// Sign out
 #[utoipa::path(delete, path = "/session", tag = "accounts", responses((status = 200, body = Changed)))]
 async fn sign_out(
@@ -117,7 +132,9 @@ async fn sign_out(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let session = own_session(&service, &headers)?;
-    service.change(AccountCommand::EndSession { session: session.id, ends: session.ends() }).await?;
+    // Somebody may have renewed a copy of it.
+    let ends = session.clone().renewed(wire::clock::wall()).ends();
+    service.change(AccountCommand::EndSession { session: session.id, ends }).await?;
     let cookie = client.session_cookie("", Duration::ZERO);
     Ok(([(header::SET_COOKIE, cookie)], Json(Changed { user: session.user })).into_response())
 }

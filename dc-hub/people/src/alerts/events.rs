@@ -1,14 +1,18 @@
-//! Announces the events that reach this node's archive. Any node may, since only a site's keeper sees them at once.
+//! Announces the events that reach this node's archive, and raises their alarms. Any node may, since only a site's keeper sees them at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use alert::events::EventQueue;
+use alert::events::{AlarmQueue, AlarmRule, EventFilter, EventQueue, first_event};
 use alert::{AlertRule, SiteFacts, StoredSilence};
+use api::alerts::AlertEvent;
 use api::events::TypedEvent;
 use api::footage::rfc3339;
 use archive::{ArchiveReader, EventSearch, NewRecord};
+use decide::control::LogFormat;
+use decide::control::alarms::AlarmCommand;
 use decide::control::alerts::{AlertCommand, Announcement, Outgoing};
 use service::workers::Workers;
 use tokio::sync::broadcast::error::RecvError;
@@ -30,6 +34,8 @@ pub fn start(alerts: &Alerts, archive: &ArchiveReader, pictures: Arc<PictureSour
         alerts: alerts.clone(),
         archive: archive.clone(),
         rules: BTreeMap::new(),
+        alarm_rules: alerts.alarm_rules(),
+        alarms: AlarmQueue::default(),
         _pictures: pictures,
     };
     workers.keep_running("event alerts", watch, |watch, _| Box::pin(watch.run()));
@@ -39,6 +45,8 @@ struct EventWatch {
     alerts: Alerts,
     archive: ArchiveReader,
     rules: BTreeMap<String, RuleEvents>,
+    alarm_rules: Vec<AlarmRule>,
+    alarms: AlarmQueue,
     _pictures: Arc<PictureSource>,
 }
 
@@ -63,13 +71,16 @@ impl EventWatch {
                 },
                 _ = checks.tick() => {
                     rules = self.event_rules();
+                    self.alarm_rules = self.alerts.alarm_rules();
                     self.rules.retain(|name, _| rules.iter().any(|rule| rule.name == *name));
                     // Before that, the log may not have the sites and their labels.
                     if has_missed && self.alerts.hub.has_majority() && self.alerts.leader().is_some() {
                         has_missed = false;
                         self.look_back(&rules).await;
                     }
+                    self.raise_alarms(&rules).await;
                     for rule in &rules {
+                        self.queue_unacknowledged(rule);
                         self.announce(rule).await;
                     }
                 }
@@ -82,8 +93,10 @@ impl EventWatch {
     }
 
     async fn look_back(&mut self, rules: &[AlertRule]) {
-        let kinds: Vec<_> =
-            rules.iter().flat_map(|rule| &rule.events).flat_map(|filter| filter.kinds.clone()).collect();
+        let of_alerts =
+            rules.iter().flat_map(|rule| &rule.events).filter(|filter| filter.alarms_after.is_none());
+        let filters = of_alerts.chain(self.alarm_rules.iter().map(|rule| &rule.events));
+        let kinds = BTreeSet::from_iter(filters.flat_map(|filter| filter.kinds.clone()));
         if kinds.is_empty() {
             return;
         }
@@ -93,7 +106,10 @@ impl EventWatch {
         for site in self.alerts.log.state().sites().keys() {
             let (archive, searched, search) = (self.archive.clone(), site.clone(), search.clone());
             match tokio::task::spawn_blocking(move || archive.search_events(&searched, &search)).await {
-                Ok(Ok(events)) => events.iter().for_each(|event| self.add(rules, site, event)),
+                Ok(Ok(mut events)) => {
+                    events.sort_by_key(|event| event.start_us);
+                    events.iter().for_each(|event| self.add(rules, site, event));
+                }
                 Ok(Err(error)) => tracing::warn!(%site, %error, "can't look for events that need an alert"),
                 Err(_) => return,
             }
@@ -101,18 +117,70 @@ impl EventWatch {
     }
 
     fn add(&mut self, rules: &[AlertRule], site: &SiteId, event: &TypedEvent) {
+        let labels = || SiteFacts::of(&self.alerts.log.state(), &event.site).labels;
+        let is_alarm =
+            |rule: &AlarmRule| self.passes(&rule.events, site, event) && rule.chooses_site(site, &labels());
+        if self.alarm_rules.iter().any(is_alarm) {
+            self.alarms.add(site, event, &self.alerts.log.state().alerts().alarms, wire::clock::wall());
+        }
+        for rule in rules.iter().filter(|rule| alarms_after(rule).is_none()) {
+            self.queue(rule, site, event);
+        }
+    }
+
+    fn passes(&self, filter: &EventFilter, site: &SiteId, event: &TypedEvent) -> bool {
+        let zone =
+            || self.alerts.hub.link(site).and_then(|link| input::zone::named(&link.outlook.time_zone?));
+        filter.is_about(event) && (filter.hours.is_empty() || filter.is_in_hours(event, zone().as_ref()))
+    }
+
+    fn queue(&mut self, rule: &AlertRule, site: &SiteId, event: &TypedEvent) {
+        if !rule.events.as_ref().is_some_and(|filter| self.passes(filter, site, event)) {
+            return;
+        }
+        let state = self.alerts.log.state();
         let now = wire::clock::wall();
-        for rule in rules {
-            let Some(filter) = rule.events.as_ref().filter(|filter| filter.is_about(event)) else { continue };
-            let state = self.alerts.log.state();
-            let is_silent = |stored: &StoredSilence| stored.covers_events(&event.site, &event.camera, now);
-            let zone =
-                self.alerts.hub.link(site).and_then(|link| input::zone::named(&link.outlook.time_zone?));
-            if rule.chooses_site(site, &SiteFacts::of(&state, &event.site).labels)
-                && filter.is_in_hours(event, zone.as_ref())
-                && !StoredSilence::all(state.alerts()).iter().any(is_silent)
+        let is_silent = |stored: &StoredSilence| stored.covers_events(&event.site, &event.camera, now);
+        if rule.chooses_site(site, &SiteFacts::of(&state, &event.site).labels)
+            && !StoredSilence::all(state.alerts()).iter().any(is_silent)
+        {
+            self.rules.entry(rule.name.clone()).or_default().queue.add(event.clone(), now);
+        }
+    }
+
+    /// What the log doesn't take stays in the queue.
+    async fn raise_alarms(&mut self, rules: &[AlertRule]) -> Option<()> {
+        let log = &self.alerts.log;
+        let state = log.state();
+        // A single node that uses nothing new can go back to the release before.
+        let is_wanted = log.members().borrow().len() > 1
+            || self.alerts.are_alarms_watched.load(Ordering::Relaxed)
+            || rules.iter().any(|rule| alarms_after(rule).is_some());
+        let is_possible =
+            state.format() >= LogFormat::ALARMS || is_wanted && log.do_all_members_read(LogFormat::ALARMS);
+        let due = self.alarms.due(&state.alerts().alarms, wire::clock::wall());
+        if due.is_empty() || !is_possible || !self.alerts.hub.has_majority() {
+            return None;
+        }
+        let command = AlertCommand::Alarms(AlarmCommand::Raise(due.clone()));
+        tokio::time::timeout(COMMIT_TIMEOUT, self.alerts.tell(command)).await.ok()?.ok()?;
+        self.alarms.told(&due, wire::clock::wall());
+        Some(())
+    }
+
+    /// Fills the queue of a rule about alarms anew, so that none is announced which has been acknowledged meanwhile.
+    fn queue_unacknowledged(&mut self, rule: &AlertRule) {
+        let Some(after) = alarms_after(rule) else { return };
+        self.rules.entry(rule.name.clone()).or_default().queue = EventQueue::default();
+        let state = self.alerts.log.state();
+        let now = wire::clock::wall();
+        let told =
+            state.alerts().rules.get(&rule.name).map(|logged| logged.announced.clone()).unwrap_or_default();
+        for (site, camera, alarm) in state.alerts().alarms.all() {
+            let is_overdue = alarm.is_open() && now.since(alarm.raised) >= after;
+            if is_overdue && EventQueue::may_be_news(&told, (site.as_str(), camera), alarm.events.start, now)
             {
-                self.rules.entry(rule.name.clone()).or_default().queue.add(event.clone(), now);
+                self.queue(rule, site, &first_event(site, camera, alarm));
             }
         }
     }
@@ -128,7 +196,9 @@ impl EventWatch {
             (self.alerts.log.state().alerts().rules.get(&rule.name)?.clone(), wire::clock::wall());
         let news = own.queue.news(&logged.announced, rule.events.as_ref()?.pause, now)?;
         let id = format!("{:032x}", u128::from_be_bytes(wire::clock::random_id()));
-        let message = serde_json::to_string(&news.message(id.clone(), rule.severity, now)).ok()?;
+        let event =
+            if alarms_after(rule).is_some() { AlertEvent::Unacknowledged } else { AlertEvent::Detected };
+        let message = serde_json::to_string(&news.message(id.clone(), event, rule.severity, now)).ok()?;
         let command = AlertCommand::Announce(Announcement {
             rule: rule.name.clone(),
             revision: logged.revision,
@@ -139,6 +209,10 @@ impl EventWatch {
         own.announced = Some(wire::clock::now());
         Some(())
     }
+}
+
+fn alarms_after(rule: &AlertRule) -> Option<Duration> {
+    rule.events.as_ref()?.alarms_after
 }
 
 /// As far as its first record tells.

@@ -1,10 +1,12 @@
 //! What the parts of the alerts share, and what the rest of the node sees of them.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use alert::dispatch::{KeptProgress, Pacing, Progress};
+use alert::events::AlarmRule;
 use alert::{AlertRule, AlertSettings, KnownSite, SiteFacts, StoredSilence, Troubles};
 use api::alerts::{AlertChannel, AlertMessage, ChannelFailure, ChannelPurpose, ChannelResult};
 use api::status::{AlertFailure, HubStatus, NodeAlerts, SiteLink, Status};
@@ -47,6 +49,8 @@ pub struct Alerts {
     pub(super) pacing: Arc<Mutex<Pacing>>,
     /// Weak, since the source has the API, which has this: the node would never let go of its files.
     pub(super) pictures: Arc<OnceLock<Weak<PictureSource>>>,
+    /// Whether anybody has asked this node for alarms since it has started.
+    pub(super) are_alarms_watched: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -71,6 +75,7 @@ impl Alerts {
             memory: Arc::default(),
             pacing: Arc::default(),
             pictures: Arc::default(),
+            are_alarms_watched: Arc::default(),
         }
     }
 
@@ -86,6 +91,10 @@ impl Alerts {
     /// Follows reloads.
     pub fn settings(&self) -> Arc<AlertSettings> {
         Arc::new(self.config.now().alerts.clone())
+    }
+
+    pub(super) fn alarm_rules(&self) -> Vec<AlarmRule> {
+        self.config.now().alarms.clone()
     }
 
     pub(super) fn rule(&self, name: &str) -> Option<AlertRule> {

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `handle` | what the parts share, and what the rest of the node sees |
 //! | `watch` | looks at the problems, and announces what is due in the control log |
-//! | `events` | the same for what cameras have seen |
+//! | `events` | the same for what cameras have seen; raises alarms |
+//! | `alarms` | the API for alarms |
 //! | `picture` | the picture of an event |
 //! | `links` | the address in a message's links |
 //! | `courier` | delivers what was announced |
@@ -12,6 +13,7 @@
 //! | `ping` | the sign of life |
 //! | `silences` | the API for silences |
 
+pub mod alarms;
 mod courier;
 pub mod dispatch;
 pub mod events;

@@ -1,5 +1,6 @@
 //! `holdfast alert`: what people are told about problems.
 
+mod alarms;
 mod silences;
 mod test;
 
@@ -17,6 +18,8 @@ pub enum Command {
     Unsilence(silences::UnsilenceArgs),
     /// List the silences and acknowledgements in force
     Silences(CommonArgs),
+    /// List the alarms that guards see, or acknowledge one
+    Alarms(alarms::Args),
 }
 
 pub fn run(command: &Command) -> anyhow::Result<bool> {
@@ -25,6 +28,7 @@ pub fn run(command: &Command) -> anyhow::Result<bool> {
         Command::Acknowledge(arguments) => arguments.run(),
         Command::Silence(arguments) => arguments.run(),
         Command::Unsilence(arguments) => arguments.run(),
+        Command::Alarms(arguments) => arguments.run(),
         Command::Silences(common) => silences::list(common),
     }
 }

@@ -24,7 +24,7 @@ pub struct AlertMessage {
     pub items: Vec<AlertItem>,
     /// How many more there are.
     pub more: usize,
-    /// With `detected`, instead of items. Oldest first; at most 50.
+    /// With `detected` and `unacknowledged`, instead of items. Oldest first; at most 50.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<AlertedEvent>,
     /// Of the first of `events`, as JPEG in base64, if the hub has its footage.
@@ -42,6 +42,8 @@ pub enum AlertEvent {
     Test,
     /// Cameras had events that a rule chooses.
     Detected,
+    /// Nobody has acknowledged these alarms. Only a rule with `alarms_after_s` sends it.
+    Unacknowledged,
 }
 
 /// One trouble, such as a camera, a site with all its cameras, or a node.

@@ -190,6 +190,14 @@ impl Caller {
         self.approval_required() == ApprovalRequired::Recordings || self.grants.iter().any(Grant::is_limited)
     }
 
+    /// Whether all that the caller's roles allow is to watch live pictures.
+    pub fn is_live_only(&self) -> bool {
+        let only_watches = |grant: &Grant| {
+            grant.role == Role::Viewer && !grant.export && grant.limits.last_minutes == Some(0)
+        };
+        !self.grants.is_empty() && self.grants.iter().all(only_watches)
+    }
+
     /// Whether the caller has this right at all sites and for the hub itself.
     pub fn has_right_globally(&self, right: Right) -> bool {
         self.scopes_of(right).any(|scope| *scope == Scope::All)

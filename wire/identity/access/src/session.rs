@@ -76,6 +76,12 @@ impl Session {
         !self.id.0.ends_with(ID_MARK)
     }
 
+    /// The same session as if it had begun now. It keeps its id, so signing out ends every copy of it.
+    #[must_use]
+    pub fn renewed(self, now: UnixMicros) -> Self {
+        Self { began: self.began.max(now), ..self }
+    }
+
     pub fn ends(&self) -> UnixMicros {
         self.began + SESSION_LENGTH
     }
