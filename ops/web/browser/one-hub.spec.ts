@@ -255,7 +255,7 @@ test.describe('while a node is dead', () => {
     await signIn(page);
     await page.goto('/sites/shop-1');
     await page.getByRole('link', { name: /^Settings of/ }).click();
-    await expect(page.getByText('defined in the site’s own site.toml')).toBeVisible();
+    await expect(page.getByText('defined in the site’s own file')).toBeVisible();
     await expect(page.getByRole('region', { name: 'Sound' }).getByRole('button')).toHaveCount(0);
     const [motion, dialog] = [page.getByRole('region', { name: 'Motion' }), page.getByRole('dialog')];
     await motion.getByLabel('Detect motion').selectOption('On');

@@ -154,7 +154,7 @@ test('an operator acknowledges a problem, and an administrator changes settings'
   await expect(dialog.locator('.preview')).toContainText('Europe/Berlin');
   expect(await own()).toMatchObject({ site: { time_zone: null } });
   await press(dialog, 'Save');
-  await expect(page.getByRole('row', { name: /^Time zone/ })).toContainText('site.toml wins', { timeout: 30_000 });
+  await expect(page.getByRole('row', { name: /^Time zone/ })).toContainText('own file wins', { timeout: 30_000 });
   expect(await own()).toMatchObject({ hub_keep_days_max: null, site: { time_zone: 'Europe/Berlin', cameras } });
   await expect(page.locator('.facts')).toContainText(/Version\s*\d+\.\d+\.\d+/);
   await rig.api('PUT', '/sites/shop-2/settings', { settings: {} });

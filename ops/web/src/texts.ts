@@ -3,6 +3,7 @@
 import { events, search } from './events/texts';
 import { count, locale, number } from './lib/count';
 import { sight } from './lib/sight-texts';
+import { alarms } from './pages/alarms/texts';
 import { alerts } from './pages/alerts/texts';
 import { approvals } from './pages/approvals/texts';
 import { cameraSettings } from './pages/camera-settings/texts';
@@ -17,6 +18,7 @@ import { rollout } from './pages/rollout/texts';
 import { machine, network } from './pages/site/machine-texts';
 import { retention } from './pages/site/retention-texts';
 import { settings } from './pages/site/settings-texts';
+import { support } from './pages/support/texts';
 import { updates } from './pages/updates/texts';
 import { clips, live, player, timeline } from './pages/viewing-texts';
 import { multicast, rtsp } from './pages/watch/texts';
@@ -29,6 +31,8 @@ export const t = {
   sight,
   masking,
   events,
+  alarms,
+  support,
   search,
   exports: exporting,
   hub,
@@ -63,6 +67,7 @@ export const t = {
   },
 
   common: {
+    details: 'Details',
     askTechnician: 'Tell whoever looks after your cameras.',
     all: 'All',
     camera: 'Camera',
@@ -393,7 +398,7 @@ export const t = {
     rate: (bps: number) =>
       bps < 1e6 ? `${number(Math.ceil(bps / 1e3))} kbit/s` : `${number(Math.round(bps / 1e5) / 10)} Mbit/s`,
     notPlayed: 'logged in, but not played, since that could disturb its recording',
-    inFile: 'Defined in site.toml. Its address and login can only be changed there.',
+    inFile: 'Defined in the site’s own file. Its address and login can only be changed there.',
     waiting: 'Waiting for the site',
     needsPassword: 'Its password has to be entered again.',
     removeText: 'Recording stops. Existing footage is kept until it expires.',
@@ -439,7 +444,7 @@ export const t = {
     reported: 'Reported by the site',
     parts: 'For the same reason',
     moreParts: (n: number) => `And ${n} more.`,
-    details: 'Technical details',
+    details: 'Details',
     consequence: 'If nothing is done',
     advice: 'What to do',
     open: (site: string) => `Open ${site}`,

@@ -21,6 +21,20 @@ pub struct Pictures {
 }
 
 impl Pictures {
+    /// Returns the width and the height at which they are shown. That is more than they have if their pixels aren't square.
+    pub fn shown_size(&self) -> (u16, u16) {
+        /// The boxes inside a visual sample entry begin here.
+        const BOXES_AT: usize = 86;
+        let shape = || {
+            let (wide, rest) = crate::boxes::find(self.track.sample_entry.get(BOXES_AT..)?, &[b"pasp"])?.split_first_chunk()?;
+            let [wide, high] = [*wide, *rest.first_chunk()?].map(|bytes| f64::from(u32::from_be_bytes(bytes).max(1)));
+            Some((wide / high).clamp(0.25, 4.0))
+        };
+        let shape = shape().unwrap_or(1.0);
+        let stretched = |side: u16, factor: f64| (f64::from(side) * factor.max(1.0)).round() as u16;
+        (stretched(self.track.width, shape), stretched(self.track.height, 1.0 / shape))
+    }
+
     /// From the first frame to the end of the last one, in 1/90,000 s.
     pub fn span_90k(&self) -> (i64, i64) {
         let end = |last: &Sample| last.dts.saturating_add(last.duration.into());

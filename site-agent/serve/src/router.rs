@@ -133,6 +133,7 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
         .routes(needs(Right::Export, Reach::AnySite, routes!(exports::list_exports)))
         .routes(needs(Right::Export, Reach::AnySite, routes!(exports::get_export, exports::delete_export)))
         .routes(needs(Right::Export, Reach::AnySite, routes!(exports::download_export)))
+        .routes(needs(Right::Export, Reach::AnySite, routes!(exports::sharing::share_export)))
         .routes(needs(Right::Export, Reach::AnySite, routes!(links::create_case_link)))
         .routes(needs(Right::Export, Reach::AnySite, routes!(links::withdraw_case_link)))
         .merge(hls::operations())

@@ -97,6 +97,7 @@ pub(super) fn to_job(case: &CaseRecord) -> Option<Job> {
         links: case.links.iter().map(to_link).collect(),
         kept_until_us,
         deletion_waits: case.is_deleted,
+        shared: case.is_shared.unwrap_or(job.shared),
         ..job
     })
 }

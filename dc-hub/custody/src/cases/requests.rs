@@ -161,6 +161,10 @@ impl HubCases for Cases {
         Box::pin(async move { Ok(self.commit(CaseCommand::Delete { id, by }).await.map(drop)?) })
     }
 
+    fn share(&self, id: String, is_shared: bool) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async move { Ok(self.commit(CaseCommand::Share { id, is_shared }).await.map(drop)?) })
+    }
+
     fn count_use(&self, id: &str, number: u32) {
         let mut all = self.shared.uses.lock();
         let (state, last) = (self.log.state(), wire::clock::wall());

@@ -53,6 +53,9 @@ pub struct CaseRecord {
     pub is_new: bool,
     /// It goes when the wait for that is over. Meanwhile its links don't work.
     pub is_deleted: bool,
+    /// Whether its maker's colleagues can open it. `None` while that is as its description says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is_shared: Option<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -145,6 +148,10 @@ pub enum CaseCommand {
     Age {
         now: UnixMicros,
     },
+    Share {
+        id: CaseId,
+        is_shared: bool,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
@@ -182,6 +189,7 @@ impl CaseRecord {
             is_stored: false,
             is_new: false,
             is_deleted: false,
+            is_shared: None,
         }
     }
 

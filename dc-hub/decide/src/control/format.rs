@@ -94,6 +94,8 @@ impl LogFormat {
     pub const COMPRESSED_OBJECTS: Self = Self(11);
     /// Guards acknowledge alarms.
     pub const ALARMS: Self = Self(11);
+    /// The maker of a case shares it with colleagues.
+    pub const SHARED_CASES: Self = Self(11);
     pub const NEWEST: Self = Self::LINES;
 
     pub fn is_first(&self) -> bool {

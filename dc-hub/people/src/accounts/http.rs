@@ -30,10 +30,12 @@ pub(super) type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
 pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
         .routes(needs(Right::Administer, Reach::AllSites, routes!(create_admin_link)))
-        .routes(needs(Right::Administer, Reach::AllSites, routes!(list_users, create_user)))
+        .routes(needs(Right::Audit, Reach::AllSites, routes!(list_users)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(create_user)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(set_grants)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(set_password)))
-        .routes(needs(Right::Administer, Reach::AllSites, routes!(list_tokens, create_token)))
+        .routes(needs(Right::Audit, Reach::AllSites, routes!(list_tokens)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(create_token)))
         .routes(needs(Right::View, Reach::Site, routes!(get_labels)))
         .routes(needs(Right::Administer, Reach::Site, routes!(set_labels)))
 }

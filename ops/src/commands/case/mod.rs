@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail, ensure};
 use api::Outcome;
-use api::footage::{CaseLink, CreatedCaseLink, ExportList, Job, NewCaseLink};
+use api::footage::{CaseLink, CreatedCaseLink, ExportList, ExportSharing, Job, NewCaseLink};
 use input::time::Role;
 use serde::Serialize;
 use ureq::http::Method;
@@ -23,7 +23,7 @@ use crate::client::{Client, clean};
 pub enum Command {
     /// Export cameras or clips of a site under a case number, and wait until the files are ready
     Create(create::CreateArgs),
-    /// List your cases; an administrator of all sites sees all
+    /// List your cases, and those that are shared with you; an administrator of all sites sees all
     List(CommonArgs),
     /// Show the files of a case with their fingerprints, and its links
     Show(CaseArgs),
@@ -53,6 +53,14 @@ pub enum Command {
         /// Only report what would happen
         #[arg(long)]
         dry_run: bool,
+        #[command(flatten)]
+        case: CaseArgs,
+    },
+    /// Let all colleagues open this case who could have exported its footage themselves
+    Share {
+        /// End that
+        #[arg(long)]
+        undo: bool,
         #[command(flatten)]
         case: CaseArgs,
     },
@@ -105,6 +113,12 @@ pub fn run(command: &Command) -> anyhow::Result<bool> {
             Ok((cases, text))
         }),
         Command::Show(case) => case.run(|_, job| Ok((job.clone(), show::case(&job, &clock)))),
+        Command::Share { undo, case } => case.run(|daemon, job| {
+            let path = format!("/exports/{}/sharing", job.id);
+            let answer = daemon.call::<Outcome<Job>>(Method::PUT, &path, Some(&ExportSharing { shared: !undo }))?;
+            let text = line(&answer.message);
+            Ok((answer, text))
+        }),
         Command::Download { output, force, case } => case.run(|daemon, job| {
             let saved = download::save(daemon, &job, PartFile::begin(output, *force)?, output)?;
             Ok((job, saved))

@@ -84,6 +84,6 @@ export function titleOf({ kind, label }: Pick<TypedEvent, 'kind' | 'label'>): st
 export const nameOfModule = (name: string) => (name === MOTION ? t.events.kinds.motion : t.events.module(name));
 
 /** The timeline, playing from just before `atUs`. */
-export function playLink({ site, camera }: TypedEvent, atUs: number, area?: string): string {
+export function playLink({ site, camera }: { site: string; camera: string }, atUs: number, area?: string): string {
   return href('/timeline', { site, camera, at: atUs - LEAD, span: 10 * MINUTE, play: 1, area });
 }

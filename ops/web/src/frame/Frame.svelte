@@ -1,6 +1,8 @@
 <!-- @component Everything that a signed-in user sees. -->
 <script lang="ts">
+  import AlarmWatch from '../events/AlarmWatch.svelte';
   import { fleet } from '../lib/fleet.svelte';
+  import { keepFocus } from '../lib/focus';
   import { isShortcut } from '../lib/keys';
   import { problems } from '../lib/problems.svelte';
   import { router } from '../lib/router.svelte';
@@ -18,6 +20,8 @@
 
   $effect(() => fleet.follow(session.isHub));
   $effect(() => sight.follow());
+  $effect(keepFocus);
+  $effect(() => (session.isLiveOnly ? session.keepSignedIn() : undefined));
   $effect(() => {
     if (fleet.sites) void problems.reload();
   });
@@ -50,6 +54,7 @@
 <a class="skip" href="#main">{t.frame.skip}</a>
 <TopBar />
 <Banner />
+{#if session.maySomewhere('watch')}<AlarmWatch />{/if}
 <p class="only-read" aria-live="polite">{title}</p>
 <div class={{ stale: session.silentSinceUs || fleet.error }}>
   {#if !route}

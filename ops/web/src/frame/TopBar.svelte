@@ -1,5 +1,6 @@
 <script lang="ts">
   import Icon from '../components/Icon.svelte';
+  import { alarms } from '../events/alarms.svelte';
   import { clock } from '../lib/clock.svelte';
   import { fleet } from '../lib/fleet.svelte';
   import { href } from '../lib/links';
@@ -15,8 +16,7 @@
   import UserMenu from './UserMenu.svelte';
 
   import { mayOpen, resolve } from './routes';
-
-  const SECTIONS = ['sites', 'problems', 'live', 'timeline', 'search', 'drills', 'exports', 'hub'] as const;
+  import { sectionsOf } from './sections';
 
   const current = $derived(router.path.split('/')[1].replace(/^(pairs|import|updates)?$/, 'sites'));
   // A search may name several sites.
@@ -26,14 +26,26 @@
   const zone = $derived(fleet.zone(site));
   setPageZone(() => zone);
   const only = $derived(session.isShopkeeper ? fleet.sites?.[0].site : undefined);
+  const sections = $derived(
+    sectionsOf({
+      may: (right) => session.maySomewhere(right),
+      // With an approval, a live-only role sees recordings too.
+      isLiveOnly: session.isLiveOnly && !session.user?.approval_required_for,
+      isShopkeeper: session.isShopkeeper,
+    }),
+  );
+  const counts: Record<string, number> = $derived({
+    problems: problems.causes.length,
+    alarms: alarms.open.length + alarms.unlisted,
+  });
 </script>
 
 <header class="top">
   <Brand />
   <nav class="nav" aria-label={t.frame.navigation}>
-    {#each SECTIONS as section}
+    {#each sections as section (section)}
       {const path = $derived(section === 'sites' ? (only ? `/sites/${only}` : '/') : `/${section}`)}
-      {#if mayOpen(path) && !(only && section === 'drills')}
+      {#if mayOpen(path)}
         <a
           href={href(
             path,
@@ -43,7 +55,7 @@
         >
           <Icon name={section} />
           {section === 'sites' && (only || !session.isHub) ? t.common.site : t[section].title}
-          {#if section === 'problems' && problems.causes.length}<span class="count">{problems.causes.length}</span>{/if}
+          {#if counts[section]}<span class="count">{counts[section]}</span>{/if}
         </a>
       {/if}
     {/each}

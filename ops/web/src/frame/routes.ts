@@ -41,6 +41,12 @@ const ROUTES: Route[] = [
     load: () => import('../pages/camera-settings/CameraSettings.svelte'),
     allowed: ({ site }) => session.may('administer', site),
   },
+  {
+    path: '/sites/:site/support',
+    title: t.support.title,
+    load: () => import('../pages/support/Support.svelte'),
+    allowed: ({ site }) => session.isHub && session.may('administer', site),
+  },
   { path: '/join', title: t.join.title, load: () => import('../pages/start/Join.svelte'), allowed: administersHub },
   {
     path: '/import',
@@ -63,6 +69,7 @@ const ROUTES: Route[] = [
   { path: '/problems', title: t.problems.title, load: () => import('../pages/problems/Problems.svelte') },
   { path: '/report', title: t.report.title, load: () => import('../pages/report/Report.svelte'), allowed: atHub },
   { path: '/pairs', title: t.pairs.title, load: () => import('../pages/pairs/Pairs.svelte'), allowed: atHub },
+  { path: '/alarms', title: t.alarms.title, load: () => import('../pages/alarms/Alarms.svelte'), allowed: mayWatch },
   { path: '/live', title: t.live.title, load: () => import('../pages/Live.svelte'), allowed: mayWatch },
   { path: '/timeline', title: t.timeline.title, load: () => import('../pages/Timeline.svelte'), allowed: mayWatch },
   { path: '/search', title: t.search.title, load: () => import('../pages/search/Search.svelte'), allowed: mayWatch },
@@ -103,7 +110,7 @@ const ROUTES: Route[] = [
     path: '/accounts',
     title: t.accounts.title,
     load: () => import('../pages/accounts/Accounts.svelte'),
-    allowed: administersHub,
+    allowed: () => session.isHub && session.may('audit'),
   },
   {
     path: '/audit',

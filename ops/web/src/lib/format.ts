@@ -44,3 +44,12 @@ export function withoutCommands(text: string): string {
     .join(' ')
     .replace(/[;:]$/, '');
 }
+
+/** Parts a message into its plain clauses, and those that have a command or name a configuration file. */
+export function splitTechnical(text: string): [plain: string, technical: string] {
+  const clauses = text.match(/(?:`[^`]*`|[^`.;:]|[.;:](?! )|`)*(?:[.;:] |$)/g) ?? [];
+  const isTechnical = (clause: string) =>
+    /`(sudo|holdfast|site-agent|dc-hub|systemctl|journalctl)[ `-]|\b(site|hub|gateway)\.toml\b/.test(clause);
+  const joined = (chosen: string[]) => chosen.join('').trim().replace(/[;:]$/, '');
+  return [joined(clauses.filter((clause) => !isTechnical(clause))), joined(clauses.filter(isTechnical))];
+}

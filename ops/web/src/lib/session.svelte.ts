@@ -6,6 +6,8 @@ import { fleet } from './fleet.svelte';
 import { allows, type Right } from './rights';
 
 const ANSWER_MS = 16_000;
+const RENEWAL_MS = 3 * 3_600_000;
+const RENEWAL_RETRY_MS = 600_000;
 
 class Session {
   about = $state.raw<Schemas['SignInOptions']>();
@@ -75,6 +77,26 @@ class Session {
   get isShopkeeper(): boolean {
     const hasOneShop = fleet.sites?.length === 1 && !fleet.unjoined.size;
     return this.isHub && hasOneShop && !this.may('view') && !this.maySomewhere('administer');
+  }
+
+  /** Somebody who watches, and has no other work here. */
+  get isGuard(): boolean {
+    return this.maySomewhere('watch') && !(['operate', 'export', 'audit'] as const).some((right) => this.maySomewhere(right));
+  }
+
+  /** Whether live pictures are all that the user's roles allow. */
+  get isLiveOnly(): boolean {
+    return this.isGuard && !!this.user?.grants.every(({ limits }) => limits?.last_minutes === 0);
+  }
+
+  /** Keeps a wall signed in until the returned function is called. A refusal changes nothing, and the session then ends as usual. */
+  keepSignedIn(): () => void {
+    const renew = async () => {
+      const answer = await api.POST('/session/renewal').catch(() => undefined);
+      timer = setTimeout(() => void renew(), answer?.response.ok ? RENEWAL_MS : RENEWAL_RETRY_MS);
+    };
+    let timer = setTimeout(() => void renew(), RENEWAL_RETRY_MS);
+    return () => clearTimeout(timer);
   }
 
   /** Whether recordings may be kept from the user, however recent they are. */

@@ -3,7 +3,8 @@
   import Icon from '../components/Icon.svelte';
   import Loaded from '../components/Loaded.svelte';
   import AlarmList from '../events/AlarmList.svelte';
-  import { Alarms } from '../events/alarms.svelte';
+  import { alarms, keyOfAlarm } from '../events/alarms.svelte';
+  import SoundSwitch from '../events/SoundSwitch.svelte';
   import { API, listCameras, type Schemas } from '../lib/api';
   import { clock } from '../lib/clock.svelte';
   import { fleet } from '../lib/fleet.svelte';
@@ -21,8 +22,11 @@
   import SiteOptions from '../player/SiteOptions.svelte';
   import WallDialog from '../player/WallDialog.svelte';
   import { t } from '../texts';
+  import AlarmView from './alarms/AlarmView.svelte';
+  import { ChosenAlarm } from './alarms/chosen.svelte';
 
   const SIZES = [1, 4, 9, 16];
+  const TAKEN_SHOWN_MS = 10_000;
 
   // The address describes the whole wall, so a bookmark saves it.
   const site = $derived(router.query.get('site') ?? '');
@@ -55,7 +59,7 @@
   const first = $derived(wanted - (wanted % size));
   const small = $derived(size > 4);
 
-  const alarms = new Alarms(() => site);
+  const opened = new ChosenAlarm(() => alarms.open.filter((alarm) => !site || alarm.site === site), { onlyNew: true });
   const views = new SvelteSet<LiveView>();
   const sources = $derived([...views].flatMap((view) => view.source ?? []));
   const large = $derived(size === 1 ? cameras.at(first) : undefined);
@@ -66,13 +70,21 @@
 
   $effect(() => {
     if (visibilityState === 'hidden') return;
-    const opened = new LiveConnection(() => new WebSocket(`${location.origin.replace('http', 'ws')}${API}/live`));
-    connection = opened;
-    return () => opened.close();
+    const socket = new LiveConnection(() => new WebSocket(`${location.origin.replace('http', 'ws')}${API}/live`));
+    connection = socket;
+    return () => socket.close();
   });
 
   $effect(() => {
     if (list.value) watching.note(large?.site ?? site, large?.camera);
+  });
+
+  // A wall that nobody touches gets its room back once another guard has taken the alarm.
+  const isTaken = $derived(!!opened.alarm?.acknowledged);
+  $effect(() => {
+    if (!isTaken) return;
+    const timer = setTimeout(() => opened.choose(), TAKEN_SHOWN_MS);
+    return () => clearTimeout(timer);
   });
 
   function choose(ids: string[]) {
@@ -129,15 +141,18 @@
           sources.filter((one) => one.recorder === 'partner').length,
         )}{/if}
     </span>
+    <span class="far"><SoundSwitch /></span>
     {#if document.fullscreenEnabled && !large}
-      <button class="btn quiet far" aria-label={t.live.fullScreen} onclick={() => wall?.requestFullscreen()}>
+      <button class="btn quiet" aria-label={t.live.fullScreen} onclick={() => wall?.requestFullscreen()}>
         <Icon name="full" /><span class="hide">{t.live.fullScreen}</span>
       </button>
     {/if}
   </div>
-  <AlarmList {alarms} {cameras} {site} zone={fleet.zone(site)} />
+  <div class="screen" bind:this={wall}>
+  <AlarmList {site} zone={fleet.zone(site)} onopen={(alarm) => opened.choose(alarm)} />
+  <div class="watched">
   <Loaded of={list}>
-    <div class="wall" data-n={size} bind:this={wall}>
+    <div class="wall" data-n={size}>
       {#each cameras.slice(first, first + size) as camera (idOf(camera))}
         <LiveTile
           of={camera}
@@ -154,6 +169,11 @@
       {/each}
     </div>
   </Loaded>
+  {#if opened.alarm}
+    {#key keyOfAlarm(opened.alarm)}<AlarmView alarm={opened.alarm} onclose={() => opened.choose()} />{/key}
+  {/if}
+  </div>
+  </div>
 </main>
 
 {#if isChoosing}

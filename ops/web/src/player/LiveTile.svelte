@@ -1,6 +1,7 @@
 <script lang="ts">
   import Time from '../components/Time.svelte';
-  import { playLink, titleOf, type TypedEvent } from '../events/events';
+  import type { Alarm } from '../events/alarms.svelte';
+  import { titleOf } from '../events/events';
   import { sentence, type Schemas } from '../lib/api';
   import { isFramed } from '../lib/bar';
   import { clock } from '../lib/clock.svelte';
@@ -29,7 +30,7 @@
     zone: string;
     /** The tile adds its view while it is mounted. */
     views: Set<LiveView>;
-    alarm?: TypedEvent;
+    alarm?: Alarm;
   }
   let { of, connection, small, large, onpress, zone, views, alarm }: Props = $props();
 
@@ -113,7 +114,7 @@
     </div>
   {/if}
   {#if alarm}
-    <a class="alarm" href={playLink(alarm, alarm.start_us)}><i class="dot"></i><span>{titleOf(alarm)}</span></a>
+    <span class="alarm"><i class="dot"></i><span>{titleOf(alarm)}</span></span>
   {/if}
   <figcaption>
     <a href={href('/live', { site, camera })}><b>{fleet.name(site)}</b> {name}</a>

@@ -56,6 +56,8 @@ pub trait HubCases: Send + Sync {
 
     fn delete(&self, id: String, by: String) -> BoxFuture<'_, Result<(), ApiError>>;
 
+    fn share(&self, id: String, is_shared: bool) -> BoxFuture<'_, Result<(), ApiError>>;
+
     fn count_use(&self, id: &str, link: u32);
 
     fn open(

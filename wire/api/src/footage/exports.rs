@@ -189,6 +189,15 @@ pub struct Job {
     /// It is a masked copy, and has no other video. Its check says `unsigned`, since no recorder has signed those pictures.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub masking: Option<Masking>,
+    /// All who could have made it themselves can open it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub shared: bool,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ExportSharing {
+    pub shared: bool,
 }
 
 /// What one video of an export is made of: a clip, or a camera with the export's range.

@@ -116,6 +116,7 @@ impl ControlState {
             CaseCommand::Lost { id, at: Place::Node(node) } => {
                 all.case_mut(id)?.holders.remove(node);
             }
+            CaseCommand::Share { id, is_shared } => all.case_mut(id)?.is_shared = Some(*is_shared),
             CaseCommand::Purged { ids } => all.discarded.retain(|id| !ids.contains(id)),
             CaseCommand::Age { now } => all.age(*now, may_delete, has_store),
         }

@@ -20,6 +20,8 @@
   const users = new Resource(() => ok(api.GET('/users')), { everyMs: 10_000 });
   const tokens = new Resource(() => ok(api.GET('/tokens')), { everyMs: 10_000 });
   let editing = $state.raw<Schemas['UserView'] | 'new user' | 'new token'>();
+  /** An auditor only reads. */
+  const mayChange = $derived(session.may('administer'));
   let binding = $state<string>();
   let removing = $state.raw<{ kind: 'user' | 'token'; name: string }>();
 
@@ -44,9 +46,9 @@
 <main id="main">
   <Head title={t.accounts.title}>
     <p>{t.accounts.text} <a href="/audit">{t.audit.title}</a></p>
-    {#snippet buttons()}<button class="btn primary" onclick={() => (editing = 'new user')}>
+    {#snippet buttons()}{#if mayChange}<button class="btn primary" onclick={() => (editing = 'new user')}>
         <Icon name="plus" />{t.accounts.add}
-      </button>{/snippet}
+      </button>{/if}{/snippet}
   </Head>
   <Loaded of={users}>
     {#snippet children(list)}
@@ -69,6 +71,7 @@
               <td><GrantList grants={account.grants} /></td>
               <td class="buttons">
                 <a class="btn quiet" href={href('/audit', { who: user })}>{t.accounts.activity}</a>
+{#if mayChange}
                 <button class="btn quiet" aria-label={t.common.editOf(user)} onclick={() => (editing = account)}>
                   {t.common.edit}
                 </button>
@@ -94,6 +97,7 @@
                   />
                 {/if}
                 {@render remove('user', user)}
+{/if}
               </td>
             </tr>
           {/each}
@@ -105,7 +109,7 @@
   <section class="stack">
     <div class="row">
       <h2>{t.accounts.tokens}</h2>
-      <button class="btn far" onclick={() => (editing = 'new token')}><Icon name="plus" />{t.accounts.addToken}</button>
+      {#if mayChange}<button class="btn far" onclick={() => (editing = 'new token')}><Icon name="plus" />{t.accounts.addToken}</button>{/if}
     </div>
     <Loaded of={tokens}>
       {#snippet children(list)}
@@ -128,7 +132,7 @@
                     {expires_us < clock.tickUs ? t.bar.expired : formatDate(expires_us, LOCAL_ZONE)}
                   </td>
                   <td class="buttons">
-                    {@render remove('token', name)}
+                    {#if mayChange}{@render remove('token', name)}{/if}
                   </td>
                 </tr>
               {/each}

@@ -4,15 +4,15 @@ export const cameraSettings = {
   link: 'Settings',
   linkOf: (camera: string) => `Settings of ${camera}`,
   inFile:
-    'This camera is defined in the site’s own site.toml. Its sound can only be changed there. Motion and retention can be set here, unless that file states them: then the file wins, and this page says so once you have saved.',
-  onlyAtHub: 'Motion and retention are set at the hub, or in this machine’s site.toml.',
+    'This camera is defined in the site’s own file. Its sound can only be changed there. Motion and retention can be set here, unless that file states them: then the file wins, and this page says so once you have saved.',
+  onlyAtHub: 'Motion and retention are set at the hub, or in this machine’s own file.',
   asSite: (value: string) => `As the site: ${value}`,
   names: { motion_sensitivity: 'Sensitivity', motion_masks: 'Masks' },
 
   sound: 'Sound',
   soundIs: (isOn: boolean) => (isOn ? 'Sound is recorded, if the camera sends any.' : 'Sound is not recorded.'),
   soundWaits: (isOn: boolean) => `The site has yet to apply the latest change. Sound is then ${isOn ? 'on' : 'off'}.`,
-  soundInFile: 'Set it with `audio` at this camera in the site’s site.toml.',
+  soundInFile: 'Only the site’s own file can change it. Set `audio` at this camera in the site’s site.toml.',
   switchSound: (isOn: boolean) => (isOn ? 'Record sound' : 'Stop recording sound'),
   soundText: (isOn: boolean) =>
     isOn
@@ -29,7 +29,7 @@ export const cameraSettings = {
   emptyIsSite: 'An empty field leaves it as for the whole site.',
 
   motion: 'Motion',
-  asFile: 'As in site.toml',
+  asFile: 'As in the site’s own file',
   sensitivities: {
     low: 'Low: outdoors, with leaves or rain',
     normal: 'Normal',
@@ -41,7 +41,7 @@ export const cameraSettings = {
     'Nothing counts as motion inside a mask. Drag over the picture to draw one. Drag a mask to move it, and its corner to resize it.',
   maskKeys: 'The arrow keys move the chosen mask, with Shift they resize it, and Delete removes it.',
   masksInherited: 'These masks are set for the whole site. Changing them gives this camera its own.',
-  masksInFile: 'Masks that site.toml states are not shown.',
+  masksInFile: 'Masks that the site’s own file states are not shown.',
   masksUnused: 'Masks and sensitivity count only while motion is detected.',
   mask: (n: number, [x, y, width, height]: number[]) =>
     `Mask ${n}: ${x} % from the left, ${y} % from the top, ${width} % wide, ${height} % high`,

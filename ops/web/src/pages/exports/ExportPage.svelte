@@ -9,8 +9,9 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { formatBytes } from '../../lib/format';
   import { href } from '../../lib/links';
-  import { Resource } from '../../lib/resource.svelte';
+  import { Resource, Task } from '../../lib/resource.svelte';
   import { router } from '../../lib/router.svelte';
+  import { session } from '../../lib/session.svelte';
   import { formatInstant, formatLength, formatRange } from '../../lib/time';
   import { watching } from '../../lib/watching.svelte';
   import { t } from '../../texts';
@@ -32,6 +33,15 @@
   const cameras = new Resource(() => (site ? listCameras(site) : undefined));
   const nameOf = (camera: string) => cameras.value?.find((one) => one.camera === camera)?.name || camera;
   const nameInCase = (camera: string) => found.value?.names?.cameras[camera] ?? nameOf(camera);
+
+  /** A colleague with whom it is shared only reads it. */
+  const isOwn = $derived(found.value?.by === session.user?.name || session.may('administer'));
+  const sharing = new Task();
+
+  async function share(shared: boolean) {
+    await ok(api.PUT('/exports/{id}/sharing', { params, body: { shared } }));
+    await found.reload();
+  }
 
   async function remove() {
     await ok(api.DELETE('/exports/{id}', { params }));
@@ -59,10 +69,20 @@
           )}
         </p>
         {#if job.deletion_waits}<p>{t.exports.deletionWaits(formatInstant(job.kept_until_us, zone))}</p>{/if}
+        {#if job.shared}<p role="status">{t.exports.shared}</p>{/if}
         {#if job.recorder}<p>{t.exports.recorder.was(job.recorder)}</p>{/if}
         {#if job.hold}<p>{t.exports.hold.placed(job.hold.hold, formatInstant(job.hold.until_us, zone))}</p>{/if}
         {#snippet buttons()}
-          {#if !job.deletion_waits}
+          {#if job.masking}
+            {const [camera, stream] = $derived(job.streams[0].split('/'))}
+            <a class="btn" href={href('/exports/masked', { site: job.site, camera, stream: stream === 'main' ? null : stream, from: job.from_us, to: job.to_us, like: id })}>
+              {t.masking.correct}
+            </a>
+          {/if}
+          {#if isOwn && !job.deletion_waits}
+            <button class="btn" onclick={() => sharing.run(() => share(!job.shared))}>
+              {job.shared ? t.exports.unshare : t.exports.share}
+            </button>
             <Confirm label={t.common.delete} title={t.exports.delete} text={t.exports.deleteText} run={remove} />
           {/if}
           <a class="btn" href={href('/timeline', { site: job.site, at: job.from_us })}>
@@ -81,6 +101,7 @@
         {/snippet}
       </Head>
 
+      <Refusal error={sharing.error} />
       {#if job.state === 'failed'}
         <Refusal error={{ message: sentence(job.detail) }} />
       {:else if job.state !== 'done'}
@@ -92,7 +113,7 @@
         <ExportFiles {job} nameOf={nameInCase} />
         {#if !job.case}
           <p class="soft small">{t.exports.links.needCase}</p>
-        {:else if !job.deletion_waits}
+        {:else if isOwn && !job.deletion_waits}
           <CaseLinks {job} onchange={found.reload} />
         {/if}
         {#if job.files.length}<HowToCheck {job} />{/if}

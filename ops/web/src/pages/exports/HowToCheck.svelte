@@ -35,6 +35,8 @@
   <section>
     <h2>{t.exports.check}</h2>
     <p class="soft small note">{t.exports.checkText}</p>
+    <details class="more">
+    <summary>{t.common.details}</summary>
     <ol class="steps-list">
       <li><div>{t.exports.stepFiles}</div></li>
       {#if isSigned}
@@ -65,6 +67,7 @@
       {:else if isSigned}<li><div>{t.exports.stepAuthorityAtHub}</div></li>{/if}
       {#if verdict === 'unsigned' && !job.masking}<li><div>{t.exports.stepCompare}</div></li>{/if}
     </ol>
+    </details>
   </section>
   <section class="panel">
     <div class="stack">

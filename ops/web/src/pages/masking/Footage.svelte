@@ -2,7 +2,9 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { cameraUrl, sentence } from '../../lib/api';
+  import { clock } from '../../lib/clock.svelte';
   import { momentOf, sight } from '../../lib/sight.svelte';
+  import { SECOND } from '../../lib/time';
   import { RecordedPlayer, type PictureState } from '../../player/recorded-player';
   import { t } from '../../texts';
 
@@ -14,11 +16,14 @@
     at: number;
     end: number;
     playing: boolean;
+    /** The footage may still be on its way, so the time stands still for a while where there is none. */
+    waits?: boolean;
     children: Snippet;
   }
-  let { site, camera, stream, at = $bindable(), end, playing = $bindable(), children }: Props = $props();
+  let { site, camera, stream, at = $bindable(), end, playing = $bindable(), waits = false, children }: Props = $props();
 
   const TICK_MS = 40;
+  const ARRIVES_WITHIN = 30 * SECOND;
   let h264 = $state<1>();
   let shown = $state<PictureState>('loading');
   let refusal = $state<string>();
@@ -28,9 +33,11 @@
 
   function play(video: HTMLVideoElement) {
     const player = new RecordedPlayer(video, cameraUrl(site, camera, 'hls.m3u8'), { stream, mute: 1, h264 });
+    player.isFilling = waits;
     let lastMs = performance.now();
     const timer = setInterval(() => {
-      const [elapsedMs, speed] = [performance.now() - lastMs, +(playing && shown !== 'loading')];
+      const isAwaited = waits && shown === 'absent' && clock.nowUs() - at < ARRIVES_WITHIN;
+      const [elapsedMs, speed] = [performance.now() - lastMs, +(playing && shown !== 'loading' && !isAwaited)];
       lastMs += elapsedMs;
       at = Math.min(end, at + Math.round(speed * elapsedMs * 1000));
       playing &&= at < end;

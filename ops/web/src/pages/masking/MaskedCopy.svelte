@@ -2,11 +2,13 @@
   import Choice from '../../components/Choice.svelte';
   import Form from '../../components/Form.svelte';
   import OutOfSight from '../../components/OutOfSight.svelte';
+  import Refusal from '../../components/Refusal.svelte';
   import Head from '../../components/Head.svelte';
   import { api, ok, type Schemas } from '../../lib/api';
   import { cameraNames } from '../../lib/camera-names.svelte';
   import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
+  import { Resource } from '../../lib/resource.svelte';
   import { router } from '../../lib/router.svelte';
   import { formatRange, formatTime, LOCAL_ZONE, MINUTE, SECOND } from '../../lib/time';
   import { t } from '../../texts';
@@ -30,6 +32,15 @@
   let masks = $state.raw<Moving[]>([]);
   let draft = $state(emptyCase());
   const shown = $derived(masks.map((mask) => placeAt(mask, at)));
+
+  // A copy that is being corrected. It stays as it is, since it may have been handed over.
+  const like = router.query.get('like');
+  const earlier = new Resource(() => (like ? ok(api.GET('/exports/{id}', { params: { path: { id: like } } })) : undefined));
+  $effect(() => {
+    if (!earlier.value?.masking) return;
+    ({ mode, masks } = earlier.value.masking);
+    draft = { ...emptyCase(), ...earlier.value.case };
+  });
 
   function toggle() {
     if (at >= to) at = from;
@@ -59,6 +70,7 @@
       <p>{fleet.name(site)}, {cameraNames.of(site, camera)}, {formatRange(from, to, zone)}</p>
       {#if stream}<p>{t.player.lowerQuality(stream)}</p>{/if}
     </Head>
+    <Refusal error={earlier.error} />
     <div class="split">
       <MaskEditor hint={texts.hint} masks={shown} onchange={(edited) => (masks = afterEdit(masks, shown, edited, at))}>
         {#snippet behind(layer)}

@@ -13,6 +13,7 @@ export const masking = {
   forget: 'Forget this moment',
   preview: 'Show it as the copy will be',
   make: 'Make the masked copy',
+  correct: 'Correct the masks',
   verdict: 'Masked copy, not the original',
   proofs: [['It is unchanged.', 'Its maker has signed the copy, its masks, and which recording it was made from.']],
   limits: 'It is not the recording, and nothing checks that its masks cover everybody.',

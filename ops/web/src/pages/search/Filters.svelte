@@ -7,17 +7,18 @@
   import type { Query } from '../../lib/links';
   import { SECOND } from '../../lib/time';
   import { t } from '../../texts';
+  import FieldNames from './FieldNames.svelte';
   import { HOURS, type SearchQuery } from './query';
 
   let { query, zone, onchange }: { query: SearchQuery; zone: string; onchange: (changes: Query) => void } = $props();
 
   const TYPING_MS = 350;
   /** No kind has a space in its name. */
-  const [ALARMS, OTHER] = ['all alarms', 'other kind'];
+  const [ALL_BUT_MOTION, OTHER] = ['all but motion', 'other kind'];
   const TIMES: [string, string][] = [...Object.entries(t.search.last), ['', t.search.between]];
   const KINDS: [string, string][] = [
     ['', t.search.allKinds],
-    [ALARMS, t.search.alarms],
+    [ALL_BUT_MOTION, t.search.allButMotion],
     ...Object.entries({ ...t.events.kinds, ...t.search.tillKinds }),
     [OTHER, t.search.otherKind],
   ];
@@ -25,12 +26,12 @@
   let wantsOther = $state(false);
   const kind = $derived.by(() => {
     if (wantsOther || !KINDS.some(([known]) => known === query.kind)) return OTHER;
-    return query.kind || (query.notKind ? ALARMS : '');
+    return query.kind || (query.notKind ? ALL_BUT_MOTION : '');
   });
 
   function setKind(chosen: string) {
     wantsOther = chosen === OTHER;
-    onchange({ kind: chosen === ALARMS || wantsOther ? null : chosen, not_kind: chosen === ALARMS ? MOTION : null });
+    onchange({ kind: chosen === ALL_BUT_MOTION || wantsOther ? null : chosen, not_kind: chosen === ALL_BUT_MOTION ? MOTION : null });
   }
 
   function setHours(hours: string) {
@@ -55,6 +56,16 @@
   const text = $derived(query.text);
   const where = $derived(query.where);
   const otherKind = $derived(query.kind);
+
+  let conditions = $state<HTMLElement>();
+
+  /** Begins a condition, for the user to finish. */
+  function addCondition(name: string) {
+    const input = conditions?.querySelector('input');
+    if (!input) return;
+    input.value = [input.value.trim(), `${name} = `].filter(Boolean).join(', ');
+    input.focus();
+  }
 </script>
 
 <div class="two">
@@ -88,6 +99,7 @@
   value={text}
   oninput={(event) => type({ text: event.currentTarget.value })}
 />
+<div class="field" bind:this={conditions}>
 <!-- Not while typing: half a condition is refused. -->
 <Field
   label={t.search.where}
@@ -96,3 +108,5 @@
   value={where}
   onchange={(event) => onchange({ where: event.currentTarget.value })}
 />
+<FieldNames {query} onpick={addCondition} />
+</div>

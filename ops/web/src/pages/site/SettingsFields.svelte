@@ -5,7 +5,7 @@
   import type { Schemas } from '../../lib/api';
   import { session } from '../../lib/session.svelte';
   import { t } from '../../texts';
-  import { describe, toForm, type Key, type LimitForm, type SettingsForm, type SingleKey } from './settings';
+  import { describe, KEYS, toForm, type Key, type LimitForm, type SettingsForm, type SingleKey } from './settings';
 
   let { view, form = $bindable() }: { view: Schemas['SiteSettingsView']; form: SettingsForm } = $props();
 
@@ -18,6 +18,14 @@
   const mayShare = $derived(session.may('administer'));
   const own = $derived(toForm(view.own));
   const combined = $derived(toForm(view.combined));
+  const shown = $derived([
+    'time_zone',
+    'motion',
+    'hours',
+    ...(!mayShare ? ['keep_days_max'] : own.keep_days_max === own.hub_keep_days_max ? ['keep_days_max', 'hub_keep_days_max'] : []),
+  ]);
+  /** The site's own settings that are out of sight. */
+  const folded = $derived(KEYS.filter((key) => !shown.includes(key) && describe(own, key)));
   const cameras = $derived(Object.keys(view.own.site?.cameras ?? {}).length);
 
   /** The hub tells a profile's value only while the site has none of its own. */
@@ -63,7 +71,7 @@
 {/snippet}
 
 <p class="small soft">{t.settings.emptyText} {cameras ? t.settings.ofCameras(cameras) : ''}</p>
-<div class="two">{@render text('time_zone', t.settings.zoneExample)}{@render text('rate_mbit_max')}</div>
+<div class="two">{@render text('time_zone', t.settings.zoneExample)}{@render choice('motion', ['on', 'off'])}</div>
 {@render text('hours', t.settings.hoursHint)}
 {#if mayShare}<Field
     label={t.settings.everywhere}
@@ -72,8 +80,13 @@
       () => (form.keep_days_max === form.hub_keep_days_max ? form.keep_days_max : ''),
       (days) => (form.keep_days_max = form.hub_keep_days_max = days)
     }
-  />{/if}
-<div class="two">{@render text('keep_days_max')}{@render text('keep_gb_max')}</div>
+  />{:else}{@render text('keep_days_max')}{/if}
+
+<!-- A browser can't point to a missing value in a part that is folded. -->
+<details class="more" oninvalidcapture={(event) => (event.currentTarget.open = true)}>
+<summary>{t.settings.more(folded.length)}</summary>
+<div class="fields">
+<div class="two">{#if mayShare}{@render text('keep_days_max')}{/if}{@render text('keep_gb_max')}</div>
 {#if mayShare}<div class="two">
     {@render text('hub_keep_days_max', t.settings.orUnlimited)}{@render text('hub_keep_gb_max', t.settings.orUnlimited)}
   </div>{/if}
@@ -83,7 +96,7 @@
     {@render text('event_before_s', t.settings.secondsHint)}{@render text('event_after_s', t.settings.secondsHint)}
   </div>
 {/if}
-{@render choice('motion', ['on', 'off'])}
+{@render text('rate_mbit_max')}
 <div class="two">
   {@render choice('tier', TIERS)}{#if mayShare}{@render text('priority', t.settings.priorityHint)}{/if}
 </div>
@@ -122,3 +135,5 @@
   {@render add(t.settings.addLimit, () => form.limits?.push({ ...NEW_LIMIT }))}
 {/if}
 {#if form.windows ?? form.limits}<p class="small soft">{t.settings.timesText}</p>{/if}
+</div>
+</details>

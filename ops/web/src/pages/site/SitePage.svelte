@@ -85,6 +85,9 @@
     <div class="row">
       <a class="btn" href={href('/live', { site })}><Icon name="live" />{t.live.title}</a>
       <a class="btn" href={href('/timeline', { site })}><Icon name="timeline" />{t.timeline.title}</a>
+      {#if session.isHub && session.may('administer', site)}
+        <a class="btn" href="/sites/{site}/support">{t.support.link}</a>
+      {/if}
     </div>
   </div>
 
@@ -115,7 +118,7 @@
     {#if session.isHub}
       <Retention {site} />
     {/if}
-    {#if session.isHub && isTechnical}
+    {#if session.isHub && isTechnical && !session.isGuard}
       <div>
         <dt>{t.sites.standby}</dt>
         <dd>{describeStandby(summary)} <small>{summary.standby?.host}</small></dd>

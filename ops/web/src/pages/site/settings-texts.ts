@@ -5,13 +5,13 @@ export const settings = {
   title: 'Settings',
   change: 'Change settings',
   changeOf: (site: string) => `Settings of ${site}`,
-  nothingSet: 'The hub has no settings for this site, so its own site.toml applies.',
+  nothingSet: 'The hub has no settings for this site, so its own file applies.',
   setting: 'Setting',
   value: 'Value',
   source: 'Set by',
   /** A node of 0.5.0 doesn't say where a setting is from. */
   setBy(setting: Schemas['AppliedSetting'] | undefined, isOwn: boolean) {
-    if (setting?.source === 'site_file') return 'Its site.toml';
+    if (setting?.source === 'site_file') return 'Its own file';
     if (isOwn) return 'This site’s settings';
     if (setting?.source === 'hub_default') return 'The hub’s default';
     if (setting?.source === 'earlier_plan') return 'An earlier plan';
@@ -26,7 +26,7 @@ export const settings = {
     rejected: 'The site has rejected a change.',
   },
   exceptions: {
-    in_file: 'site.toml wins',
+    in_file: 'The site’s own file wins',
     delayed: 'Not yet in force',
     below_floor: 'The site keeps footage longer',
     locked: 'Only the site can change this',
@@ -67,7 +67,8 @@ export const settings = {
   } as Record<string, string>,
   classes: { backlog: 'Backlog', fetch: 'Fetches', live: 'Live footage' },
   units: { rate_mbit_max: 'Mbit/s', percent_max: '% of the line' },
-  emptyText: 'An empty field leaves the setting to the profiles. What the site’s own site.toml states always wins.',
+  emptyText: 'An empty field leaves the setting to the profiles. What the site’s own file states always wins.',
+  more: (set: number) => (set ? `More settings (${set} set)` : 'More settings'),
   notSet: 'Not set here',
   inherited: (value: string) => `From a profile: ${value}`,
   everywhere: 'Days kept everywhere',

@@ -199,6 +199,7 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         report: None,
         copies: None,
         deletion_waits: false,
+        shared: false,
         names: Default::default(),
         sights: Default::default(),
         cut_copies: Vec::new(),

@@ -17,7 +17,7 @@ use crate::guard::{revocation, sight};
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
 
-/// Exports that you have started; an administrator sees all
+/// Exports that you have started, or that are shared with you; an administrator sees all
 #[utoipa::path(get, path = "/exports", tag = "footage", responses((status = 200, body = ExportList)))]
 pub(crate) async fn list_exports(
     State(shared): App,
@@ -36,7 +36,7 @@ pub(crate) async fn get_export(
     Extension(caller): Extension<Caller>,
     Path(id): Path<String>,
 ) -> Result<Json<Job>, ApiError> {
-    find(&shared, &caller, &id).map(Json)
+    find_shown(&shared, &caller, &id).map(Json)
 }
 
 /// Stop an export, or delete its files
@@ -98,27 +98,39 @@ pub(crate) async fn download_export(
     Extension(identity): Extension<Identity>,
     Path((id, name)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
-    let job = find(&shared, &caller, &id)?;
+    let job = find_shown(&shared, &caller, &id)?;
     sight::of_export(&caller, &job)?;
     let (response, owner) = (files::download(&shared, &caller, &job, &name).await?, ExportOwner::of(&job));
     Ok(revocation::only_while(response, move || {
         identity
             .caller()
-            .is_some_and(|caller| owner.admits(&caller) && sight::of_export(&caller, &job).is_ok())
+            .is_some_and(|caller| (job.shared || owner.admits(&caller)) && sight::of_export(&caller, &job).is_ok())
     }))
 }
 
+/// Finds an export that the caller may change.
 pub(super) fn find(shared: &ApiState, caller: &Caller, id: &str) -> Result<Job, ApiError> {
+    let job = find_shown(shared, caller, id)?;
+    if !ExportOwner::of(&job).admits(caller) {
+        return Err(ApiError::new(ErrorKind::Forbidden, format!("only {}, who has made this export, can change it", job.by)));
+    }
+    Ok(job)
+}
+
+fn find_shown(shared: &ApiState, caller: &Caller, id: &str) -> Result<Job, ApiError> {
     shared.export(id).and_then(|job| as_shown(job, caller)).ok_or_else(no_such_export)
 }
 
-/// Whoever may no longer see its footage can still withdraw its links, and delete it.
+/// An owner who may no longer see its footage can still withdraw its links, and delete it.
 fn as_shown(job: Job, caller: &Caller) -> Option<Job> {
-    ExportOwner::of(&job)
-        .admits(caller)
-        .then(|| if sight::of_export(caller, &job).is_ok() { job } else { job.without_events() })
+    match (ExportOwner::of(&job).admits(caller), sight::of_export(caller, &job).is_ok()) {
+        (true, true) => Some(job),
+        (true, false) => Some(job.without_events()),
+        (false, true) if job.shared => Some(Job { links: Vec::new(), ..job }),
+        (false, _) => None,
+    }
 }
 
 pub(super) fn no_such_export() -> ApiError {
-    ApiError::not_found("there is no such export: they are deleted after a week")
+    ApiError::not_found("there is no such export for you: its maker hasn't shared it, your role doesn't cover its footage, or it was deleted after its week")
 }

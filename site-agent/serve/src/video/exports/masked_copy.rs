@@ -90,8 +90,8 @@ impl MaskedCopy<'_> {
         media::masked_copy::write(BufReader::new(source), &mut copy, kept, |piece| {
             (self.go_on)(frames as f64 / original.frames.max(1) as f64, fs::metadata(path)?.len())?;
             frames += piece.times.len();
-            let canvas = *canvas
-                .get_or_insert(Canvas::for_size(piece.pictures.track.width, piece.pictures.track.height));
+            let (width, height) = piece.pictures.shown_size();
+            let canvas = *canvas.get_or_insert(Canvas::for_size(width, height));
             runtime.block_on(Painter { masking: self.masking, range, canvas, caption: &caption }.paint(piece))
         })?;
         copy.rewind()?;

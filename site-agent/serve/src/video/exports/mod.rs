@@ -18,6 +18,7 @@ mod masked_copy;
 mod names;
 mod preview;
 mod report;
+pub(crate) mod sharing;
 mod story;
 mod times;
 pub(crate) mod typed;
