@@ -2,7 +2,7 @@
 
 import type { Locator, Page } from '@playwright/test';
 import type { Schemas } from '../src/lib/api';
-import { expect, fill, headline, press, review, rig, signIn, test } from './harness';
+import { expect, fill, headline, openAction, press, review, rig, signIn, test } from './harness';
 import { expectMoving } from './video';
 
 const SECOND = 1_000_000;
@@ -147,12 +147,16 @@ test('an alarm from a device with its own token appears on Live, and its text st
   });
   expect(posted.status).toBe(201);
   const { event } = (await posted.json()) as { event: Schemas['TypedEvent'] };
-  const alarm = page.getByRole('log', { name: 'Alarms' }).getByRole('link', { name: 'Input: Back door' });
+  const alarm = page.getByRole('log', { name: 'Alarms' }).getByRole('button', { name: /^Input: Back door/ });
   await expect(alarm).toContainText(MARKUP);
   await expect(page.getByRole('figure').getByRole('link', { name: 'Input: Back door' })).toBeVisible();
   await review(page);
 
   await alarm.click();
+  const view = page.getByRole('region', { name: 'The chosen alarm' });
+  await press(view, 'Acknowledge');
+  await expect(alarm).toBeHidden();
+  await view.getByRole('link', { name: 'Timeline' }).click();
   await expect(large(page)).toHaveAccessibleName('door');
   await press(page, 'Pause');
   expect(Math.abs((await playhead(page)) - event.start_us)).toBeLessThan(30 * SECOND);
@@ -198,7 +202,7 @@ test('a site’s own recorder is searched too, and long results have pages', asy
 test('a live-only role gets the current alarms, and is told why it gets nothing else', async ({ page }) => {
   const [, door] = await movements();
   await signIn(page, 'wall', [{ role: 'viewer', scope: 'all', limits: { last_minutes: 0 } }]);
-  await rig.api('POST', `/sites/${door.site}/cameras/door/events`, { kind: 'ring', text: 'A parcel' });
+  await rig.api('POST', `/sites/${door.site}/cameras/door/events`, { kind: 'panic', text: 'A parcel' });
   await page.goto('/live');
   await expect(page.getByRole('log', { name: 'Alarms' })).toContainText('A parcel');
   await page.goto('/search?kind=motion');
@@ -214,6 +218,7 @@ test('motion is switched on in the settings, and the site’s page shows that it
   await press(page, 'Change settings');
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('Detect motion').selectOption('On');
+  await openAction(page, 'More settings');
   await dialog.getByLabel('Send footage').selectOption('Around events');
   await fill(dialog, { 'Seconds sent before an event': '5' });
   await press(dialog, 'Show what changes');

@@ -83,6 +83,11 @@ test('a guard of the tills asks, the officer approves, and the customer gets a m
   await press(page, 'Make the masked copy');
   await expect(page.getByRole('table', { name: 'Files' })).toContainText('Masked copy, not the original');
   await review(page);
+  await page.getByRole('link', { name: 'Correct the masks' }).click();
+  await page.getByRole('slider').fill('4');
+  await expect(page.locator('.mask')).toHaveAccessibleName(/40 % from the left/);
+  await expect(page.getByLabel('Case number')).toHaveValue('15');
+  await page.goBack();
   await press(page, 'Make a link');
   await fill(page, { 'For whom': 'Customer' });
   await press(page, 'Make the link');
@@ -116,9 +121,10 @@ for (const [size, viewport] of Object.entries({
     const range = `from=${atUs}&to=${atUs + 5e6}`;
     await page.setViewportSize(viewport);
     await signIn(page, user, [{ role: 'operator', scope: 'all', export: true }]);
-    await rig.api('POST', '/sites/shop-1/cameras/till-1/events', { kind: 'ring', text: size });
+    await rig.api('POST', '/sites/shop-1/cameras/till-1/events', { kind: 'panic', text: size });
     await page.goto('/live?site=shop-1');
     await expect(page.getByRole('log', { name: 'Alarms' })).toContainText(size);
+    await press(page, /^Acknowledge Panic/);
 
     const exportForm = `/exports/new?site=shop-1&cameras=till-1&${range}`;
     for (const [path, lacksRight] of [

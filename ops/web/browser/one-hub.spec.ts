@@ -352,7 +352,7 @@ test.describe('while a node is dead', () => {
       const { y, height } = (await mark.boundingBox())!;
       expect(y + height).toBeCloseTo(bar.y, 0);
     }
-    await expect(page.locator('.review > .key')).toContainText(/Missing.*Motion.*Alarm/s);
+    await expect(page.locator('.review > .key')).toContainText(/Missing.*Motion.*Other event/s);
     await review(page);
   });
 

@@ -143,12 +143,14 @@ test('an operator acknowledges a problem, and an administrator changes settings'
   await signIn(page);
   await page.goto('/sites/shop-2');
   await press(page, 'Change settings');
+  await openAction(page, 'More settings');
   await fill(dialog, { 'Time zone': 'Europe/Berlin', 'Days kept at the hub': '0.0001' });
   await review(page);
   await press(dialog, 'Show what changes');
   await expect(dialog.locator('.refusal').first()).toContainText(/deleted at the hub:.*Aisle/s);
   await expect(dialog.getByRole('button', { name: 'Save and delete' })).toBeDisabled();
   await press(dialog, 'Back');
+  await openAction(page, 'More settings');
   await fill(dialog, { 'Days kept at the hub': '' });
   await press(dialog, 'Show what changes');
   await expect(dialog.locator('.preview')).toContainText('Europe/Berlin');
@@ -232,7 +234,7 @@ test('a case across the failover is held, and its one download passes both check
   const sha256 = createHash('sha256').update(readFileSync(video)).digest('hex');
   await expect(till).toContainText(sha256);
   const authority = await download(page, /ca\.pem/);
-  const [fingerprint, command] = await page.locator('.steps-list code').allInnerTexts();
+  const [fingerprint, command] = await page.locator('.steps-list code').allTextContents();
   expect(verify(video, ...command.split(' ').slice(3))).toMatchObject({
     verdict: 'verified',
     authorities: [fingerprint],

@@ -21,6 +21,8 @@ interface Description {
   nodes: string[];
   /** The URL at which the hub expects the test to take webhooks. */
   receiver: string;
+  /** The folder in which the first site's cameras read the events that they are to report. */
+  cameraLogs: string;
   /** The address of a camera that no site has yet. */
   camera: string;
   sites: { id: string; url: string; config: string; namespace: string; address: string; hubAddress: string }[];

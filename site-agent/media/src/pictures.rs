@@ -26,8 +26,10 @@ impl Pictures {
         /// The boxes inside a visual sample entry begin here.
         const BOXES_AT: usize = 86;
         let shape = || {
-            let (wide, rest) = crate::boxes::find(self.track.sample_entry.get(BOXES_AT..)?, &[b"pasp"])?.split_first_chunk()?;
-            let [wide, high] = [*wide, *rest.first_chunk()?].map(|bytes| f64::from(u32::from_be_bytes(bytes).max(1)));
+            let (wide, rest) = crate::boxes::find(self.track.sample_entry.get(BOXES_AT..)?, &[b"pasp"])?
+                .split_first_chunk()?;
+            let [wide, high] =
+                [*wide, *rest.first_chunk()?].map(|bytes| f64::from(u32::from_be_bytes(bytes).max(1)));
             Some((wide / high).clamp(0.25, 4.0))
         };
         let shape = shape().unwrap_or(1.0);

@@ -30,6 +30,7 @@ import multicast  # noqa: E402
 DEFAULTS = {
     "codec": "h264",
     "size": "480x270",
+    "pixel": "1/1",
     "fps": "25",
     "scene": "",
     "film": "",
@@ -96,6 +97,7 @@ class Spec:
         if self.codec not in ("h264", "h265", "mjpeg"):
             raise ValueError(f"camera {name}: codec must be h264, h265 or mjpeg")
         self.film = values["film"]
+        self.pixel = values["pixel"]
         self.transport = values["transport"]
         if self.transport not in ("", "udp", "tls"):
             raise ValueError(f"camera {name}: transport must be udp or tls")
@@ -155,7 +157,7 @@ class Spec:
         w, h = size or (self.width, self.height)
         return (
             f"video/x-raw,format=I420,width={w},height={h},"
-            f"framerate={self.fps}/1,pixel-aspect-ratio=1/1"
+            f"framerate={self.fps}/1,pixel-aspect-ratio={self.pixel}"
         )
 
     def launch(self):

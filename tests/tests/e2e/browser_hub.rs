@@ -81,7 +81,7 @@ fn add_alert_channels(node: &Daemon, receiver: &str) -> anyhow::Result<()> {
     node.change(|text| text.to_owned() + &section("guards") + &section("office"))
 }
 
-fn serve_https(node: &Daemon, dir: &Path, proxy: &Daemon) -> anyhow::Result<()> {
+pub(super) fn serve_https(node: &Daemon, dir: &Path, proxy: &Daemon) -> anyhow::Result<()> {
     let (file, proxy) = (dir.join("hub.pem"), proxy.address());
     let section = format!(
         "listen = \"0.0.0.0:8443\"\ncertificate = {file:?}\nkey = {file:?}\ntrusted_proxies = [\"{proxy}\"]"

@@ -30,7 +30,9 @@ impl ControlCommand {
             Self::Alerts(command) if matches!(**command, AlertCommand::Alarms(_)) => LogFormat::ALARMS,
             Self::Alerts(_) => LogFormat::FLEET,
             Self::Review(_) => LogFormat::REVIEWS,
-            Self::Cases(command) if matches!(**command, super::cases::CaseCommand::Share { .. }) => LogFormat::SHARED_CASES,
+            Self::Cases(command) if matches!(**command, super::cases::CaseCommand::Share { .. }) => {
+                LogFormat::SHARED_CASES
+            }
             Self::Cases(_) => LogFormat::CASES,
             Self::Updates(_) => LogFormat::UPDATES,
             Self::StoreKeys(StoreKeyCommand::Replace { .. }) => LogFormat::STORE_REPLACEMENT,

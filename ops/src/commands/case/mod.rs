@@ -115,7 +115,8 @@ pub fn run(command: &Command) -> anyhow::Result<bool> {
         Command::Show(case) => case.run(|_, job| Ok((job.clone(), show::case(&job, &clock)))),
         Command::Share { undo, case } => case.run(|daemon, job| {
             let path = format!("/exports/{}/sharing", job.id);
-            let answer = daemon.call::<Outcome<Job>>(Method::PUT, &path, Some(&ExportSharing { shared: !undo }))?;
+            let answer =
+                daemon.call::<Outcome<Job>>(Method::PUT, &path, Some(&ExportSharing { shared: !undo }))?;
             let text = line(&answer.message);
             Ok((answer, text))
         }),

@@ -15,5 +15,5 @@
       <i class={BAR_CLASSES[state]}></i>{t.bar[state]}
     </li>{/each}
   <li><i class="motion"></i>{t.events.kinds.motion}</li>
-  <li><i class="alarm"></i>{t.events.alarm}</li>
+  <li><i class="alarm"></i>{t.events.otherEvent}</li>
 </ul>

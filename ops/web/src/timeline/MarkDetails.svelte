@@ -33,6 +33,6 @@
 <ul class="happened">
   {#each page.value?.events ?? [] as event (keyOf(event))}
     <li><b>{titleOf(event)}</b> {wordsOf(event)}</li>
-  {:else}<li><b>{alarm ? t.events.alarm : t.events.kinds.motion}</b></li>{/each}
+  {:else}<li><b>{alarm ? t.events.otherEvent : t.events.kinds.motion}</b></li>{/each}
   {#if page.value?.next}<li>{t.events.andMore}</li>{/if}
 </ul>

@@ -47,7 +47,9 @@ async fn run_ffmpeg(
     width: u32,
 ) -> Result<Bytes, PlaybackError> {
     // ffmpeg takes the first frame that begins after the time, so the last frame has to be repeated.
-    let filter = format!("tpad=stop_mode=clone:stop_duration=1,{SQUARE_PIXELS},scale={width}:-2,format={JPEG_FORMATS}");
+    let filter = format!(
+        "tpad=stop_mode=clone:stop_duration=1,{SQUARE_PIXELS},scale={width}:-2,format={JPEG_FORMATS}"
+    );
     let seek = format!("{:.3}", skip.as_secs_f64());
     let mut command = sandbox::ffmpeg_command(options, CPU_SECONDS_MAX)?;
     command
@@ -112,10 +114,15 @@ mod tests {
 
     #[tokio::test]
     async fn pixels_that_are_not_square_yield_a_picture_of_the_right_shape() {
-        for (shape, width, expected) in
-            [("2", FULL_WIDTH, "1920,1080"), ("2", 320, "320,180"), ("1/2", FULL_WIDTH, "960,2160"), ("1", FULL_WIDTH, "960,1080")]
-        {
-            let footage = encode(&format!("-i color=s=960x1080:r=2:d=1 -vf setsar={shape} -c:v libx264 -preset ultrafast"));
+        for (shape, width, expected) in [
+            ("2", FULL_WIDTH, "1920,1080"),
+            ("2", 320, "320,180"),
+            ("1/2", FULL_WIDTH, "960,2160"),
+            ("1", FULL_WIDTH, "960,1080"),
+        ] {
+            let footage = encode(&format!(
+                "-i color=s=960x1080:r=2:d=1 -vf setsar={shape} -c:v libx264 -preset ultrafast"
+            ));
             let picture = decode(footage, Duration::ZERO, width).await.unwrap();
             let frame = &picture[picture.windows(2).position(|marker| marker == [0xff, 0xc0]).unwrap()..];
             let side = |at: usize| u16::from_be_bytes([frame[at], frame[at + 1]]);

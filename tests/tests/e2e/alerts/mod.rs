@@ -1,6 +1,7 @@
 //! Alerts with a real mail server and a real receiver of webhooks: exactly the messages promised, each within 10 s of its
 //! due time. That is `after_s` or `over_after_s` after the status has changed.
 
+mod alarms;
 mod events;
 mod refusals;
 mod watch;

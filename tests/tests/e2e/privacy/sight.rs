@@ -44,7 +44,7 @@ const WITHOUT_FOOTAGE: &str = "getAbout getAuthority getAuthorityFile downloadAu
     addSilence endSilence listSites removeAccessCode createAccessCode changeSite getCoverage postEvent importEvents fetchFootage \
     getSegmentHeader listSiteHolds placeHold releaseHold getLabels getBacklog getSiteScrub startSiteScrub getSiteSettings \
     explainSite getStatus storeStatus stopVerifications listVerifications verifyStore useAdminLink listAuditRecords \
-    listApprovals askForApproval approve endApproval";
+    listApprovals askForApproval approve endApproval listAlarms acknowledgeAlarm renewSession shareExport listUsers listTokens";
 
 fn has(list: &str, operation: &str) -> bool {
     list.split_whitespace().any(|listed| listed == operation)

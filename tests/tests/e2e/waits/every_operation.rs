@@ -23,7 +23,7 @@ const READING: &str = "getAbout listAuditRecords getAuthority getAuthorityFile d
     getOwnIdentity listSilences listSites listCameraRevisions listCameraSettings getCoverage diagnoseCamera listEvents export \
     play watchLive getMulticastFile getSegment getSegmentHeader getStill getEventMarks listSiteHolds getLabels getBacklog \
     playFromCaseLink getSiteScrub getSiteSettings explainSite getStatus listEncryptingSites storeStatus listVerifications listTokens listUsers \
-    listAlertChannels listUpdates getUpdate getReview listApprovals";
+    listAlertChannels listUpdates getUpdate getReview listApprovals listAlarms";
 
 struct Sweep<'a> {
     thief: &'a Client,
@@ -157,6 +157,7 @@ fn evidence(sweep: &mut Sweep, stage: &Stage) -> anyhow::Result<()> {
     sweep.refuses("unlockCaseLink", nothing, "no link with a password");
     sweep.refuses("saveStillFromCaseLink", nothing, "no such");
     sweep.does("saveStill", &json!({ "at_us": stage.from, "has_picture": true }));
+    sweep.does("shareExport", &json!({ "shared": true }));
     sweep.does("withdrawCaseLink", nothing);
     sweep.does("deleteExport", nothing);
     let fetch = sweep.does("fetchFootage", &range);
@@ -164,6 +165,8 @@ fn evidence(sweep: &mut Sweep, stage: &Stage) -> anyhow::Result<()> {
     sweep.does("cancelFetch", nothing);
     sweep.does("postEvent", &json!({ "kind": "sale", "text": "nothing" }));
     sweep.does("importEvents", &json!({ "events": [{ "key": "1", "event": { "kind": "sale" } }] }));
+    sweep.name("alarm", &json!(0));
+    sweep.refuses("acknowledgeAlarm", &json!({}), "no alarm");
     sweep.does("placeHold", &stage.hold());
     for hold in sweep.thief.get("/holds")?["holds"].as_array().context("no holds")? {
         sweep.name("hold", &hold["hold"]);
@@ -249,6 +252,7 @@ fn accounts(sweep: &mut Sweep) {
     sweep.refuses("unlinkOwnAccount", nothing, "with a token");
     sweep.refuses("createAccessCode", nothing, "only people");
     sweep.refuses("removeAccessCode", nothing, "only people");
+    sweep.refuses("renewSession", nothing, "with a token");
     sweep.refuses("signOut", nothing, "with a token");
 }
 
@@ -276,6 +280,9 @@ fn cameras(sweep: &mut Sweep, stage: &Stage) {
     let _ = sweep.call("findCameras", "", &json!({ "address": format!("{address}:{CAMERA_PORT}") }));
     sweep.does("tryCamera", &camera);
     sweep.does("addCameras", &json!({ "cameras": [camera], "force": true }));
+    sweep.does("readRecorderLog", nothing);
+    sweep.does("makeSupportReport", nothing);
+    sweep.refuses("restartCamera", nothing, "no ONVIF");
     sweep.refuses("removeCamera", nothing, "site.toml");
     sweep.name("camera", &json!("second"));
     sweep.does("changeCamera", &json!({ "name": "gone", "force": true }));
@@ -295,6 +302,7 @@ fn machines(sweep: &mut Sweep, stage: &Stage) {
     let (nothing, hub) = (&Value::Null, &stage.rig.hubs[0]);
     let url = format!("https://{}", hub.http());
     sweep.refuses("changeSite", &json!({ "action": "accept-line" }), "isn't known to be too thin");
+    sweep.does("restartAgent", nothing);
     sweep.does("changeSite", &json!({ "action": "maintenance", "for_s": 3600 }));
     sweep.does("setHubNames", &json!({ "names": ["hub.invalid"] }));
     sweep.does("createGatewayToken", &json!({ "site": "shop-1", "name": "gateway", "url": url }));

@@ -157,7 +157,7 @@ fn check_prediction(stage: &Stage, asked: usize, prediction: &Value) -> anyhow::
     let has_issuer = list(&prediction["issuers_left"]).iter().any(|name| *name == node.name.as_str());
     let loses_nothing = list(&prediction["sites_losing_footage"]).is_empty();
     ensure!(prediction["has_majority"] == true && has_issuer && loses_nothing, "the plan was {prediction}");
-    node.holdfast("site invite another-shop").context("invite a site with the issuer that is left")?;
+    node.holdfast("site add another-shop").context("invite a site with the issuer that is left")?;
     for (index, site) in stage.rig.sites.iter().enumerate() {
         let planned = &prediction["placed"][site.name.as_str()];
         eventually(&format!("{planned} stands by for {}, as planned", site.name), PATIENCE, || {
@@ -193,7 +193,7 @@ fn count_lost(stage: &Stage, asked: usize, periods: &[Range<UnixMicros>]) -> any
 fn reconnect(stage: &mut Stage, victim: usize, has_old_bucket: bool) -> anyhow::Result<()> {
     stage.rig.network.all[victim].reconnect();
     let returned = &stage.rig.hubs[victim];
-    let invited = || returned.holdfast("site invite a-third-shop");
+    let invited = || returned.holdfast("site add a-third-shop");
     eventually(&format!("{} takes part again", returned.name), PATIENCE, invited)?;
     if has_old_bucket {
         stage.await_acked()?;

@@ -6,6 +6,7 @@ mod disks;
 mod domains;
 mod ending;
 mod frames;
+mod head_office;
 mod holds;
 mod honest;
 mod levels;

@@ -115,6 +115,8 @@ pub(super) enum Rule {
     WrongPackage,
     /// The loss of a failure domain has other consequences than the plan has said.
     NotAsPlanned,
+    /// An intrusion is no alarm at some node, or stays open there after its acknowledgement.
+    AlarmMissed,
     /// Something stays wrong after the faults have ended.
     NeverWell,
 }

@@ -96,6 +96,8 @@ impl<N: Lines> Player<N> {
                 node.post(&format!("{}/events", stage.camera_path(site)), &event)?;
                 self.sites[site].events.insert(text, now());
             }
+            Operation::Alarm { site } => self.raise_alarm(via, site)?,
+            Operation::Restart { site } => self.restart_agent(via, site)?,
             Operation::AcceptLine { site } => {
                 self.past.accepted_lines.insert(site);
                 drop(node.holdfast(&format!("site accept-line {}", name(site)))?)

@@ -166,6 +166,14 @@ pub(super) enum Operation {
     Event {
         site: usize,
     },
+    /// An intrusion, which a guard acknowledges at the next node.
+    Alarm {
+        site: usize,
+    },
+    /// A support desk restarts the site's agent through the hub.
+    Restart {
+        site: usize,
+    },
     /// Accepts the site's line, which the hub refuses unless it is too thin.
     AcceptLine {
         site: usize,

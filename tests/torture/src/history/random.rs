@@ -57,7 +57,9 @@ impl Operation {
             9..12 => Some(Self::Release { site }),
             12..18 => Some(Self::Case { site }),
             18..21 => Some(Self::Fetch { site }),
-            21..28 => Some(Self::Event { site }),
+            21..25 => Some(Self::Event { site }),
+            25..27 => Some(Self::Alarm { site }),
+            27 => Some(Self::Restart { site }),
             28 => Some(Self::AcceptLine { site }),
             29..31 => Some(Self::Drill { site }),
             31..34 => Some(Self::Shorten { site }),
@@ -101,6 +103,8 @@ impl What {
                 Operation::Admit
                     | Operation::Dismiss
                     | Operation::Enrol
+                    | Operation::Alarm { .. }
+                    | Operation::Restart { .. }
                     | Operation::Approve
                     | Operation::RollOut { .. }
                     | Operation::NewDisk { .. }

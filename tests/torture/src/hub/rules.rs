@@ -106,6 +106,7 @@ const fn rule(operation: &'static str, outage: InOutage) -> Rule {
 
 const RULES: &[Rule] = &[
     rule("/about", Unchanged).without(&["now_us"]),
+    rule("/alarms", Unchanged),
     rule("/alerts/channels", Changed),
     rule("/approvals", Unchanged),
     // The module `outage` checks that `missing` names the node.

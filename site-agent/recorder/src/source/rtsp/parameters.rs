@@ -6,7 +6,9 @@ use retina::codec::VideoParameters;
 pub(super) fn video(codec: VideoCodec, parameters: &VideoParameters) -> Result<VideoTrack, String> {
     let mut entry = parameters.mp4_sample_entry();
     // Browsers take the shape of pixels from the container alone.
-    let shape = parameters.pixel_aspect_ratio().and_then(|(wide, high)| u16::try_from(wide).ok().zip(u16::try_from(high).ok()));
+    let shape = parameters
+        .pixel_aspect_ratio()
+        .and_then(|(wide, high)| u16::try_from(wide).ok().zip(u16::try_from(high).ok()));
     if let Some(shape) = shape.filter(|(wide, high)| wide != high && *wide.min(high) > 0) {
         entry = entry.with_aspect_ratio(shape);
     }

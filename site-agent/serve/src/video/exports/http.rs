@@ -102,9 +102,9 @@ pub(crate) async fn download_export(
     sight::of_export(&caller, &job)?;
     let (response, owner) = (files::download(&shared, &caller, &job, &name).await?, ExportOwner::of(&job));
     Ok(revocation::only_while(response, move || {
-        identity
-            .caller()
-            .is_some_and(|caller| (job.shared || owner.admits(&caller)) && sight::of_export(&caller, &job).is_ok())
+        identity.caller().is_some_and(|caller| {
+            (job.shared || owner.admits(&caller)) && sight::of_export(&caller, &job).is_ok()
+        })
     }))
 }
 
@@ -112,7 +112,10 @@ pub(crate) async fn download_export(
 pub(super) fn find(shared: &ApiState, caller: &Caller, id: &str) -> Result<Job, ApiError> {
     let job = find_shown(shared, caller, id)?;
     if !ExportOwner::of(&job).admits(caller) {
-        return Err(ApiError::new(ErrorKind::Forbidden, format!("only {}, who has made this export, can change it", job.by)));
+        return Err(ApiError::new(
+            ErrorKind::Forbidden,
+            format!("only {}, who has made this export, can change it", job.by),
+        ));
     }
     Ok(job)
 }
@@ -132,5 +135,7 @@ fn as_shown(job: Job, caller: &Caller) -> Option<Job> {
 }
 
 pub(super) fn no_such_export() -> ApiError {
-    ApiError::not_found("there is no such export for you: its maker hasn't shared it, your role doesn't cover its footage, or it was deleted after its week")
+    ApiError::not_found(
+        "there is no such export for you: its maker hasn't shared it, your role doesn't cover its footage, or it was deleted after its week",
+    )
 }
