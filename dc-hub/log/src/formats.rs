@@ -37,6 +37,12 @@ impl ControlLog {
         if outdated.is_empty() { Ok(()) } else { Err(ProposeError::OutdatedNodes(outdated)) }
     }
 
+    /// On the leader: raises the log's format for rules that no command brings with it. Returns whether the log has it now.
+    pub async fn raise_format(&self, format: LogFormat) -> bool {
+        self.begin_due_generation().await.is_ok()
+            && self.raise_format_for(&ControlCommand::RaiseFormat { format }).await.is_ok()
+    }
+
     /// On the leader: raises the log's format if this command needs it.
     pub(crate) async fn raise_format_for(&self, command: &ControlCommand) -> Result<(), Response> {
         let format = command.format();

@@ -321,6 +321,8 @@ pub fn openapi_document() -> serde_json::Value {
         encryption::http::routes().into_openapi(),
         scrubs::routes().into_openapi(),
         silences::routes().into_openapi(),
+        alerts::alarms::routes().into_openapi(),
+        support::routes().into_openapi(),
         report::http::routes().into_openapi(),
         retention_http::routes().into_openapi(),
         deletions::http::routes().into_openapi(),

@@ -51,7 +51,7 @@ for (const [size, viewport] of SIZES) {
     await expect(page.getByRole('row', { name: 'yard' })).toContainText('404');
     await page.getByLabel('Only warnings and errors').check();
     await expect(page.getByRole('region', { name: 'The recorder’s log' })).toContainText(/yard.*404/);
-    await review(page, size === 'desk' ? 'support' : undefined);
+    await review(page);
     const dialog = page.getByRole('dialog');
     await press(page, 'Dialogue with yard');
     await expect(dialog).toContainText(/DESCRIBE.*404/s);

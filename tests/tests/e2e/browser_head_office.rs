@@ -33,7 +33,11 @@ fn head_office_acts_on_what_it_sees_while_one_of_three_nodes_is_dead() -> anyhow
         dead.kill()?;
         // The camera server has no such stream.
         let url = format!("rtsp://{}:{CAMERA_PORT}/yard", site.address());
-        site.change(|text| format!("{text}\n[[camera]]\nid = \"yard\"\nurl = \"{url}\"\n"))?;
+        site.change(|text| {
+            format!(
+                "{text}\n[[camera]]\nid = \"yard\"\n[[camera.stream]]\nname = \"main\"\nurl = \"{url}\"\n"
+            )
+        })?;
         site.signal("HUP")?;
 
         let urls = [other, keeper].map(|node| format!("https://{}:8443", node.address()));

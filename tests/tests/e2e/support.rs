@@ -112,12 +112,11 @@ fn plant_settings(site: &Daemon) -> anyhow::Result<()> {
     site.change(|text| {
         format!(
             "{text}\n# The old password was {PLANTED}-comment.\n\
-             [[camera]]\nid = \"in-url\"\nurl = \"rtsp://viewer:{PLANTED}-url@{address}:8554/none?token={PLANTED}-query\"\n\n\
-             [[camera]]\nid = \"in-path\"\nurl = \"rtsp://{address}:8554/user=admin&password={PLANTED}-path&channel=1\"\n\n\
+             [[camera]]\nid = \"in-url\"\n[[camera.stream]]\nname = \"main\"\nurl = \"rtsp://{address}:8554/none?token={PLANTED}-query\"\n\n\
+             [[camera]]\nid = \"in-path\"\n[[camera.stream]]\nname = \"main\"\nurl = \"rtsp://{address}:8554/user=admin&password={PLANTED}-path&channel=1\"\n\n\
              [[event_token]]\nname = \"till\"\ntoken_file = \"till-token\"\n\n\
-             [[module]]\nname = \"plates\"\ncommand = [\"/bin/sh\", \"-c\", \"echo {PLANTED}-output >&2; exit 1\"]\n"
+             [[module]]\nname = \"plates\"\ncameras = [\"door\"]\ncommand = [\"/bin/sh\", \"-c\", \"echo {PLANTED}-output >&2; exit 1\"]\n"
         )
-        .replacen("id = \"door\"\n", "id = \"door\"\nmodules = [\"plates\"]\n", 1)
     })
 }
 

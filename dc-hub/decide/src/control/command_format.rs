@@ -4,6 +4,7 @@ use access::{AccountCommand, UserName};
 use catalog::{CameraSettings, CameraTransport, MirrorCommand};
 
 use super::alerts::AlertCommand;
+use super::cases::CaseCommand;
 use super::command::ControlCommand;
 use super::fleet::{CameraChanges, FleetCommand, Settings};
 use super::format::LogFormat;
@@ -30,10 +31,11 @@ impl ControlCommand {
             Self::Alerts(command) if matches!(**command, AlertCommand::Alarms(_)) => LogFormat::ALARMS,
             Self::Alerts(_) => LogFormat::FLEET,
             Self::Review(_) => LogFormat::REVIEWS,
-            Self::Cases(command) if matches!(**command, super::cases::CaseCommand::Share { .. }) => {
-                LogFormat::SHARED_CASES
-            }
-            Self::Cases(_) => LogFormat::CASES,
+            Self::Cases(command) => match &**command {
+                CaseCommand::Share { .. } => LogFormat::SHARED_CASES,
+                CaseCommand::Add { case, .. } if case.is_shared.is_some() => LogFormat::SHARED_CASES,
+                _ => LogFormat::CASES,
+            },
             Self::Updates(_) => LogFormat::UPDATES,
             Self::StoreKeys(StoreKeyCommand::Replace { .. }) => LogFormat::STORE_REPLACEMENT,
             Self::StoreKeys(_) => LogFormat::OBJECT_STORE,

@@ -26,7 +26,7 @@
 <!-- It is there while it is empty, or screen readers would not announce the first alarm. -->
 <div class={['alarms', { some: open.length }]} role="log" aria-label={t.alarms.title}>
   {#each open.slice(0, SHOWN_MAX) as alarm (keyOfAlarm(alarm))}
-    {const { id } = alarm}
+    {const { id } = $derived(alarm)}
     <div class="set">
       <button class="btn" title={alarm.text} onclick={() => onopen(alarm)}>
         <i class="dot"></i>
@@ -42,7 +42,9 @@
       {/if}
     </div>
   {/each}
-  {#if open.length}<a class="btn quiet" href="/alarms">{t.alarms.all(open.length + (site ? 0 : alarms.unlisted))}</a>{/if}
+  {#if open.length}<a class="btn quiet" href="/alarms">
+      {t.alarms.all(open.length + (site ? 0 : alarms.unlisted))}
+    </a>{/if}
 </div>
 <Refusal error={acknowledging.error} />
 {#if unseen}<p class="alarms-unseen small soft">{t.alarms.unseen(unseen)}</p>{/if}

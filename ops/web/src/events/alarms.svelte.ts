@@ -63,18 +63,24 @@ class Alarms {
       const found = list && !list.trouble ? undefined : await this.#search(list?.kinds ?? USUAL_KINDS);
       if (request !== this.#latest) return;
       const isKept = (event: TypedEvent) =>
-        kept.some(({ site, camera, last_us }) => site === event.site && camera === event.camera && event.start_us <= last_us);
+        kept.some(
+          ({ site, camera, last_us }) => site === event.site && camera === event.camera && event.start_us <= last_us,
+        );
       const all = [...(found?.events ?? []).filter((event) => !isKept(event)).map(alarmOf), ...kept];
       if (JSON.stringify(all) !== JSON.stringify(this.all)) this.all = all;
       this.unlisted = list ? list.open - kept.filter(({ acknowledged }) => !acknowledged).length : 0;
       if (list && list.kinds.join() !== this.kinds.join()) this.kinds = list.kinds;
-      this.#trouble = [list?.trouble ?? '', ...(found?.elsewhere.slice(0, 3) ?? [])].filter(Boolean).map(sentence).join(' ');
+      this.#trouble = [list?.trouble ?? '', ...(found?.elsewhere.slice(0, 3) ?? [])]
+        .filter(Boolean)
+        .map(sentence)
+        .join(' ');
     } catch (error) {
       if (request === this.#latest) this.#trouble = ApiError.from(error).message;
     }
   }
 
-  async acknowledge(alarm: number, note = '') {
+  async acknowledge(id: number, note = '') {
+    const alarm = String(id);
     await ok(api.POST('/alarms/{alarm}/acknowledgement', { params: { path: { alarm } }, body: { note } }));
     await this.reload();
   }

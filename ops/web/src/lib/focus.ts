@@ -7,7 +7,9 @@ const isUsable = (element: Element) => element.isConnected && !element.matches('
 function successorOf(lost: Element): HTMLElement | null {
   const main = document.querySelector<HTMLElement>('main');
   const isLike = (other: Element) => isUsable(other) && nameOf(other) === nameOf(lost);
-  const alike = lost.matches('button, select') ? [...(main?.querySelectorAll<HTMLElement>(lost.tagName) ?? [])].filter(isLike) : [];
+  const alike = lost.matches('button, select')
+    ? [...(main?.querySelectorAll<HTMLElement>(lost.tagName) ?? [])].filter(isLike)
+    : [];
   if (alike.length === 1) return alike[0];
   main?.setAttribute('tabindex', '-1');
   return main;

@@ -81,7 +81,9 @@ class Session {
 
   /** Somebody who watches, and has no other work here. */
   get isGuard(): boolean {
-    return this.maySomewhere('watch') && !(['operate', 'export', 'audit'] as const).some((right) => this.maySomewhere(right));
+    return (
+      this.maySomewhere('watch') && !(['operate', 'export', 'audit'] as const).some((right) => this.maySomewhere(right))
+    );
   }
 
   /** Whether live pictures are all that the user's roles allow. */

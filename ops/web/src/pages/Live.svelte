@@ -149,30 +149,30 @@
     {/if}
   </div>
   <div class="screen" bind:this={wall}>
-  <AlarmList {site} zone={fleet.zone(site)} onopen={(alarm) => opened.choose(alarm)} />
-  <div class="watched">
-  <Loaded of={list}>
-    <div class="wall" data-n={size}>
-      {#each cameras.slice(first, first + size) as camera (idOf(camera))}
-        <LiveTile
-          of={camera}
-          {connection}
-          {small}
-          large={!!large}
-          onpress={() => press(camera)}
-          zone={fleet.zone(site)}
-          {views}
-          alarm={alarms.of(camera.site, camera.camera)}
-        />
-      {:else}
-        <p class="soft">{t.live.noCameras(site && fleet.name(site))}</p>
-      {/each}
+    <AlarmList {site} zone={fleet.zone(site)} onopen={(alarm) => opened.choose(alarm)} />
+    <div class="watched">
+      <Loaded of={list}>
+        <div class="wall" data-n={size}>
+          {#each cameras.slice(first, first + size) as camera (idOf(camera))}
+            <LiveTile
+              of={camera}
+              {connection}
+              {small}
+              large={!!large}
+              onpress={() => press(camera)}
+              zone={fleet.zone(site)}
+              {views}
+              alarm={alarms.of(camera.site, camera.camera)}
+            />
+          {:else}
+            <p class="soft">{t.live.noCameras(site && fleet.name(site))}</p>
+          {/each}
+        </div>
+      </Loaded>
+      {#if opened.alarm}
+        {#key keyOfAlarm(opened.alarm)}<AlarmView alarm={opened.alarm} onclose={() => opened.choose()} />{/key}
+      {/if}
     </div>
-  </Loaded>
-  {#if opened.alarm}
-    {#key keyOfAlarm(opened.alarm)}<AlarmView alarm={opened.alarm} onclose={() => opened.choose()} />{/key}
-  {/if}
-  </div>
   </div>
 </main>
 

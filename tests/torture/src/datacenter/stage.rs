@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use holdfast_tests::cluster::recorder;
 use holdfast_tests::scene::{PATIENCE, STANDBY, camera, site};
 use serde_json::Value;
 use testbed::rig::{Daemon, Datacenters, Rig, RigPlan, SpreadStore, Timeouts, eventually};
@@ -127,9 +128,10 @@ impl Stage {
         self.rig.node_named(member["name"].as_str().with_context(|| format!("no node keeps {id}"))?)
     }
 
-    /// The node that stands by for a site, according to `asked`.
+    /// The node that has taken a site over, or else the one that stands by for it, according to `asked`.
     pub(super) fn standby(&self, asked: usize, site: usize) -> anyhow::Result<Value> {
-        Ok(self.rig.why(asked, site)?["known"]["placement"].take())
+        let known = self.rig.why(asked, site)?["known"].take();
+        Ok(recorder(&known).map_or_else(|| known["placement"].clone(), Value::from))
     }
 
     /// Fails unless the site's keeper has footage from after `since`, from whichever recorder.

@@ -47,8 +47,8 @@
   <Head title={t.accounts.title}>
     <p>{t.accounts.text} <a href="/audit">{t.audit.title}</a></p>
     {#snippet buttons()}{#if mayChange}<button class="btn primary" onclick={() => (editing = 'new user')}>
-        <Icon name="plus" />{t.accounts.add}
-      </button>{/if}{/snippet}
+          <Icon name="plus" />{t.accounts.add}
+        </button>{/if}{/snippet}
   </Head>
   <Loaded of={users}>
     {#snippet children(list)}
@@ -71,33 +71,33 @@
               <td><GrantList grants={account.grants} /></td>
               <td class="buttons">
                 <a class="btn quiet" href={href('/audit', { who: user })}>{t.accounts.activity}</a>
-{#if mayChange}
-                <button class="btn quiet" aria-label={t.common.editOf(user)} onclick={() => (editing = account)}>
-                  {t.common.edit}
-                </button>
-                {#if session.about?.has_openid}
-                  <button class="btn quiet" aria-label={t.signOn.bindOf(user)} onclick={() => (binding = user)}>
-                    {t.signOn.bind}
+                {#if mayChange}
+                  <button class="btn quiet" aria-label={t.common.editOf(user)} onclick={() => (editing = account)}>
+                    {t.common.edit}
                   </button>
+                  {#if session.about?.has_openid}
+                    <button class="btn quiet" aria-label={t.signOn.bindOf(user)} onclick={() => (binding = user)}>
+                      {t.signOn.bind}
+                    </button>
+                  {/if}
+                  {#if account.identity}
+                    <Confirm
+                      label={t.signOn.unbind}
+                      title={t.signOn.unbindOf(user)}
+                      text={t.signOn.unbindText(account.has_password)}
+                      run={() => unbind(user)}
+                    />
+                  {/if}
+                  {#if account.second_factor}
+                    <Confirm
+                      label={factorTexts.reset}
+                      title={factorTexts.resetOf(user)}
+                      text={factorTexts.resetText}
+                      run={() => resetFactor(user)}
+                    />
+                  {/if}
+                  {@render remove('user', user)}
                 {/if}
-                {#if account.identity}
-                  <Confirm
-                    label={t.signOn.unbind}
-                    title={t.signOn.unbindOf(user)}
-                    text={t.signOn.unbindText(account.has_password)}
-                    run={() => unbind(user)}
-                  />
-                {/if}
-                {#if account.second_factor}
-                  <Confirm
-                    label={factorTexts.reset}
-                    title={factorTexts.resetOf(user)}
-                    text={factorTexts.resetText}
-                    run={() => resetFactor(user)}
-                  />
-                {/if}
-                {@render remove('user', user)}
-{/if}
               </td>
             </tr>
           {/each}
@@ -109,7 +109,9 @@
   <section class="stack">
     <div class="row">
       <h2>{t.accounts.tokens}</h2>
-      {#if mayChange}<button class="btn far" onclick={() => (editing = 'new token')}><Icon name="plus" />{t.accounts.addToken}</button>{/if}
+      {#if mayChange}<button class="btn far" onclick={() => (editing = 'new token')}>
+          <Icon name="plus" />{t.accounts.addToken}
+        </button>{/if}
     </div>
     <Loaded of={tokens}>
       {#snippet children(list)}

@@ -35,10 +35,19 @@
   {#if alarm.text}<p class="typed">{alarm.text}</p>{/if}
   <AlarmPicture {site} {camera} from={maySeeRecording ? from : undefined} />
   {#if count > 1}
-    <p class="small soft">{t.alarms.repeats(count, when(last_us), kinds.map((kind) => titleOf({ kind })))}</p>
+    <p class="small soft">
+      {t.alarms.repeats(
+        count,
+        when(last_us),
+        kinds.map((kind) => titleOf({ kind })),
+      )}
+    </p>
   {/if}
   {#if acknowledged}
-    <p class="typed" role="status">{t.alarms.acknowledged(acknowledged.by, when(acknowledged.at_us))} {acknowledged.note}</p>
+    <p class="typed" role="status">
+      {t.alarms.acknowledged(acknowledged.by, when(acknowledged.at_us))}
+      {acknowledged.note}
+    </p>
   {:else if id !== undefined}
     <Form label={t.alarms.acknowledge} submit={() => alarms.acknowledge(id, note)}>
       <Field label={t.alarms.note} maxlength={200} bind:value={note} />

@@ -17,7 +17,8 @@ export const alarms = {
     }.`,
   chosen: 'The chosen alarm',
   open: 'Open',
-  repeats: (events: number, last: string, kinds: string[]) => `${count(events, 'event')}, the last ${last}: ${kinds.join(', ')}.`,
+  repeats: (events: number, last: string, kinds: string[]) =>
+    `${count(events, 'event')}, the last ${last}: ${kinds.join(', ')}.`,
   again: 'Play again',
   note: 'Note for the other guards (optional)',
   acknowledge: 'Acknowledge',

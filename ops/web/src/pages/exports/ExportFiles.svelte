@@ -32,7 +32,9 @@
 
 {#snippet fingerprint(sha256?: string | null)}
   <td>
-    {#if sha256}<details class="small soft"><summary>{t.common.details}</summary><span class="mono fingerprint">{sha256}</span></details>{/if}
+    {#if sha256}<details class="small soft">
+        <summary>{t.common.details}</summary><span class="mono fingerprint">{sha256}</span>
+      </details>{/if}
   </td>
 {/snippet}
 

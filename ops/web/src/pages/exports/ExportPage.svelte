@@ -75,7 +75,17 @@
         {#snippet buttons()}
           {#if job.masking}
             {const [camera, stream] = $derived(job.streams[0].split('/'))}
-            <a class="btn" href={href('/exports/masked', { site: job.site, camera, stream: stream === 'main' ? null : stream, from: job.from_us, to: job.to_us, like: id })}>
+            <a
+              class="btn"
+              href={href('/exports/masked', {
+                site: job.site,
+                camera,
+                stream: stream === 'main' ? null : stream,
+                from: job.from_us,
+                to: job.to_us,
+                like: id,
+              })}
+            >
               {t.masking.correct}
             </a>
           {/if}

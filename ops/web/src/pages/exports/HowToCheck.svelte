@@ -36,37 +36,37 @@
     <h2>{t.exports.check}</h2>
     <p class="soft small note">{t.exports.checkText}</p>
     <details class="more">
-    <summary>{t.common.details}</summary>
-    <ol class="steps-list">
-      <li><div>{t.exports.stepFiles}</div></li>
-      {#if isSigned}
+      <summary>{t.common.details}</summary>
+      <ol class="steps-list">
+        <li><div>{t.exports.stepFiles}</div></li>
+        {#if isSigned}
+          <li>
+            <div>
+              {t.exports.stepFingerprint}{#each authorities as text, index (index)}<Copyable {text} />{/each}
+            </div>
+          </li>
+        {/if}
         <li>
           <div>
-            {t.exports.stepFingerprint}{#each authorities as text, index (index)}<Copyable {text} />{/each}
+            {#if session.isShopkeeper}{t.exports.stepBrowser}{:else}{isSigned
+                ? t.exports.stepOpen
+                : t.exports.stepOpenUnsigned}<Copyable text={command} />{/if}
           </div>
         </li>
-      {/if}
-      <li>
-        <div>
-          {#if session.isShopkeeper}{t.exports.stepBrowser}{:else}{isSigned
-              ? t.exports.stepOpen
-              : t.exports.stepOpenUnsigned}<Copyable text={command} />{/if}
-        </div>
-      </li>
-      {#if isSigned && session.isHub}
-        <li>
-          <div>
-            {t.exports.stepAuthority}
-            <Loaded of={authorityFile}>
-              <div>
-                <a class="btn" href="{API}/ca.pem" download><Icon name="download" />{t.exports.download} ca.pem</a>
-              </div>
-            </Loaded>
-          </div>
-        </li>
-      {:else if isSigned}<li><div>{t.exports.stepAuthorityAtHub}</div></li>{/if}
-      {#if verdict === 'unsigned' && !job.masking}<li><div>{t.exports.stepCompare}</div></li>{/if}
-    </ol>
+        {#if isSigned && session.isHub}
+          <li>
+            <div>
+              {t.exports.stepAuthority}
+              <Loaded of={authorityFile}>
+                <div>
+                  <a class="btn" href="{API}/ca.pem" download><Icon name="download" />{t.exports.download} ca.pem</a>
+                </div>
+              </Loaded>
+            </div>
+          </li>
+        {:else if isSigned}<li><div>{t.exports.stepAuthorityAtHub}</div></li>{/if}
+        {#if verdict === 'unsigned' && !job.masking}<li><div>{t.exports.stepCompare}</div></li>{/if}
+      </ol>
     </details>
   </section>
   <section class="panel">

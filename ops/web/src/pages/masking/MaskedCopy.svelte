@@ -35,7 +35,9 @@
 
   // A copy that is being corrected. It stays as it is, since it may have been handed over.
   const like = router.query.get('like');
-  const earlier = new Resource(() => (like ? ok(api.GET('/exports/{id}', { params: { path: { id: like } } })) : undefined));
+  const earlier = new Resource(() =>
+    like ? ok(api.GET('/exports/{id}', { params: { path: { id: like } } })) : undefined,
+  );
   $effect(() => {
     if (!earlier.value?.masking) return;
     ({ mode, masks } = earlier.value.masking);

@@ -27,6 +27,8 @@
 
 {#if names.length}
   <div class="row field-names" role="group" aria-label={t.search.fieldNames}>
-    {#each names as name (name)}<button type="button" class="btn quiet" onclick={() => onpick(name)}>{name}</button>{/each}
+    {#each names as name (name)}<button type="button" class="btn quiet" onclick={() => onpick(name)}>
+        {name}
+      </button>{/each}
   </div>
 {/if}

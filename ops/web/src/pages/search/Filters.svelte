@@ -31,7 +31,10 @@
 
   function setKind(chosen: string) {
     wantsOther = chosen === OTHER;
-    onchange({ kind: chosen === ALL_BUT_MOTION || wantsOther ? null : chosen, not_kind: chosen === ALL_BUT_MOTION ? MOTION : null });
+    onchange({
+      kind: chosen === ALL_BUT_MOTION || wantsOther ? null : chosen,
+      not_kind: chosen === ALL_BUT_MOTION ? MOTION : null,
+    });
   }
 
   function setHours(hours: string) {
@@ -100,13 +103,13 @@
   oninput={(event) => type({ text: event.currentTarget.value })}
 />
 <div class="field" bind:this={conditions}>
-<!-- Not while typing: half a condition is refused. -->
-<Field
-  label={t.search.where}
-  hint={t.search.whereHint}
-  maxlength={1000}
-  value={where}
-  onchange={(event) => onchange({ where: event.currentTarget.value })}
-/>
-<FieldNames {query} onpick={addCondition} />
+  <!-- Not while typing: half a condition is refused. -->
+  <Field
+    label={t.search.where}
+    hint={t.search.whereHint}
+    maxlength={1000}
+    value={where}
+    onchange={(event) => onchange({ where: event.currentTarget.value })}
+  />
+  <FieldNames {query} onpick={addCondition} />
 </div>

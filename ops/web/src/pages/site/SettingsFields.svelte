@@ -22,7 +22,11 @@
     'time_zone',
     'motion',
     'hours',
-    ...(!mayShare ? ['keep_days_max'] : own.keep_days_max === own.hub_keep_days_max ? ['keep_days_max', 'hub_keep_days_max'] : []),
+    ...(!mayShare
+      ? ['keep_days_max']
+      : own.keep_days_max === own.hub_keep_days_max
+        ? ['keep_days_max', 'hub_keep_days_max']
+        : []),
   ]);
   /** The site's own settings that are out of sight. */
   const folded = $derived(KEYS.filter((key) => !shown.includes(key) && describe(own, key)));
@@ -84,56 +88,61 @@
 
 <!-- A browser can't point to a missing value in a part that is folded. -->
 <details class="more" oninvalidcapture={(event) => (event.currentTarget.open = true)}>
-<summary>{t.settings.more(folded.length)}</summary>
-<div class="fields">
-<div class="two">{#if mayShare}{@render text('keep_days_max')}{/if}{@render text('keep_gb_max')}</div>
-{#if mayShare}<div class="two">
-    {@render text('hub_keep_days_max', t.settings.orUnlimited)}{@render text('hub_keep_gb_max', t.settings.orUnlimited)}
-  </div>{/if}
-<div class="two">{@render choice('replicate', MODES)}{@render choice('replicate_sub', MODES)}</div>
-{#if [form, combined].some( (one) => [one.replicate, one.replicate_sub].includes('events') ) || own.event_before_s || own.event_after_s}
-  <div class="two">
-    {@render text('event_before_s', t.settings.secondsHint)}{@render text('event_after_s', t.settings.secondsHint)}
+  <summary>{t.settings.more(folded.length)}</summary>
+  <div class="fields">
+    <div class="two">
+      {#if mayShare}{@render text('keep_days_max')}{/if}{@render text('keep_gb_max')}
+    </div>
+    {#if mayShare}<div class="two">
+        {@render text('hub_keep_days_max', t.settings.orUnlimited)}{@render text(
+          'hub_keep_gb_max',
+          t.settings.orUnlimited,
+        )}
+      </div>{/if}
+    <div class="two">{@render choice('replicate', MODES)}{@render choice('replicate_sub', MODES)}</div>
+    {#if [form, combined].some( (one) => [one.replicate, one.replicate_sub].includes('events') ) || own.event_before_s || own.event_after_s}
+      <div class="two">
+        {@render text('event_before_s', t.settings.secondsHint)}{@render text('event_after_s', t.settings.secondsHint)}
+      </div>
+    {/if}
+    {@render text('rate_mbit_max')}
+    <div class="two">
+      {@render choice('tier', TIERS)}{#if mayShare}{@render text('priority', t.settings.priorityHint)}{/if}
+    </div>
+    {#if mayShare}{@render text('uplink_mbit', t.settings.uplinkHint)}{/if}
+
+    {@render ownList('windows')}
+    {#if form.windows}
+      {#each form.windows as window, index (window)}
+        <fieldset class="fields grant" aria-label={t.settings.window(index + 1)}>
+          <div class="two">
+            <Field label={t.common.from} placeholder="22:00" required bind:value={window.from} />
+            <Field label={t.common.to} placeholder="06:00" required bind:value={window.to} />
+          </div>
+          {@render remove(t.settings.window(index + 1), () => form.windows?.splice(index, 1))}
+        </fieldset>
+      {/each}
+      {@render add(t.settings.addWindow, () => form.windows?.push({ from: '', to: '' }))}
+    {/if}
+
+    {@render ownList('limits')}
+    {#if form.limits}
+      {#each form.limits as limit, index (limit)}
+        <fieldset class="fields grant" aria-label={t.settings.limit(index + 1)}>
+          <div class="two">
+            <Choice label={t.settings.traffic} options={CLASSES} bind:value={limit.class} />
+            <Field label={t.settings.atMost} inputmode="decimal" required bind:value={limit.amount} />
+            <Choice label={t.settings.unit} options={UNITS} bind:value={limit.unit} />
+          </div>
+          <div class="two">
+            <Field label={t.common.from} placeholder="08:00" bind:value={limit.from} />
+            <Field label={t.common.to} placeholder="20:00" bind:value={limit.to} />
+          </div>
+          {@render remove(t.settings.limit(index + 1), () => form.limits?.splice(index, 1))}
+        </fieldset>
+      {/each}
+      {@render add(t.settings.addLimit, () => form.limits?.push({ ...NEW_LIMIT }))}
+    {/if}
+    {#if form.windows ?? form.limits}<p class="small soft">{t.settings.timesText}</p>{/if}
   </div>
-{/if}
-{@render text('rate_mbit_max')}
-<div class="two">
-  {@render choice('tier', TIERS)}{#if mayShare}{@render text('priority', t.settings.priorityHint)}{/if}
-</div>
-{#if mayShare}{@render text('uplink_mbit', t.settings.uplinkHint)}{/if}
-
-{@render ownList('windows')}
-{#if form.windows}
-  {#each form.windows as window, index (window)}
-    <fieldset class="fields grant" aria-label={t.settings.window(index + 1)}>
-      <div class="two">
-        <Field label={t.common.from} placeholder="22:00" required bind:value={window.from} />
-        <Field label={t.common.to} placeholder="06:00" required bind:value={window.to} />
-      </div>
-      {@render remove(t.settings.window(index + 1), () => form.windows?.splice(index, 1))}
-    </fieldset>
-  {/each}
-  {@render add(t.settings.addWindow, () => form.windows?.push({ from: '', to: '' }))}
-{/if}
-
-{@render ownList('limits')}
-{#if form.limits}
-  {#each form.limits as limit, index (limit)}
-    <fieldset class="fields grant" aria-label={t.settings.limit(index + 1)}>
-      <div class="two">
-        <Choice label={t.settings.traffic} options={CLASSES} bind:value={limit.class} />
-        <Field label={t.settings.atMost} inputmode="decimal" required bind:value={limit.amount} />
-        <Choice label={t.settings.unit} options={UNITS} bind:value={limit.unit} />
-      </div>
-      <div class="two">
-        <Field label={t.common.from} placeholder="08:00" bind:value={limit.from} />
-        <Field label={t.common.to} placeholder="20:00" bind:value={limit.to} />
-      </div>
-      {@render remove(t.settings.limit(index + 1), () => form.limits?.splice(index, 1))}
-    </fieldset>
-  {/each}
-  {@render add(t.settings.addLimit, () => form.limits?.push({ ...NEW_LIMIT }))}
-{/if}
-{#if form.windows ?? form.limits}<p class="small soft">{t.settings.timesText}</p>{/if}
-</div>
 </details>

@@ -141,7 +141,7 @@
 </main>
 
 {#if restarting}
-  {const { camera } = restarting}
+  {const camera = $derived(restarting.camera)}
   <RestartDialog {site} {camera} ondone={() => onrestart(camera)} onclose={() => (restarting = undefined)} />
 {/if}
 {#if diagnosed}<Dialogue {site} camera={diagnosed} onclose={() => (diagnosed = undefined)} />{/if}
