@@ -42,8 +42,14 @@ export default defineConfig({
             { name: 'frame', tags: ['$initial'] },
             {
               name: 'administration',
-              test: /\/(Accounts|Alerts|Approvals|Audit|DrillPage|Drills|Pairs|UpdatePage|Updates)\.svelte$/,
+              test: /\/(Accounts|Alerts|Approvals|Audit|DrillPage|Drills|Hub|Pairs|UpdatePage|Updates)\.svelte$/,
             },
+            {
+              name: 'sites',
+              test: /\/(CameraPage|CameraSettings|Cameras|Import|Join|Problems|Report|SitePage|Support)\.svelte$/,
+            },
+            { name: 'watching', test: /\/(Alarms|Live|Search|Timeline)\.svelte$/ },
+            { name: 'evidence', test: /\/(ExportPage|Exports|MaskedCopy|NewExport)\.svelte$/ },
           ],
         },
       },

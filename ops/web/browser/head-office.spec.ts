@@ -116,11 +116,15 @@ for (const by of ['site', 'standby'] as const) {
     await expect.poll(async () => (await readClocks(view))[0].capturedMs).toBeLessThan(atMs);
     await review(page, by === 'site' ? 'alarm' : undefined);
     await review(phone);
+    await press(page, 'Full screen');
+    await expect(page.locator(':fullscreen').getByRole('log', { name: 'Alarms' })).toBeInViewport();
+    expect((await page.locator('.wall').boundingBox())!.width).toBeGreaterThan(700);
+    await page.evaluate(() => document.exitFullscreen());
 
     await fill(phone, { 'Note for the other guards (optional)': NOTE });
     await press(phone, 'Acknowledge');
     await expect(list).toBeEmpty();
-    await expect(view).toContainText(new RegExp(`Acknowledged by gus.*${NOTE}`));
+    await expect(view).toContainText(new RegExp(`Acknowledged by gus.*${NOTE}`, 's'));
     await expect(headline(phone)).toContainText('No alarm is');
     await page.goto('/alarms');
     await expect(page.getByRole('table')).toContainText('Acknowledged by gus');

@@ -43,6 +43,8 @@ impl VideoTrack {
         entry.boxed(front[4..].first_chunk()?, |w| {
             w.raw(&front[8..]);
             w.boxed(&own.kind, |w| w.raw(record.as_slice()));
+            // Such as the shape of the pixels.
+            Boxes::new(boxes).skip(1).for_each(|other| w.raw(other.whole));
         });
         Some(Self { sample_entry: entry.into_bytes(), ..self.clone() })
     }

@@ -37,7 +37,8 @@ fn users_are_limited_to_their_role_and_its_sites() {
             "no camera `shop-2/till-2`",
         )?;
         refused(&vic.run(scene, &["failover", "shop-1"], "")?, "vic may not operate site shop-1")?;
-        refused(&vic.run(scene, &["user", "list"], "")?, "vic may not administer")?;
+        refused(&vic.run(scene, &["user", "list"], "")?, "vic may not read the audit log of all sites")?;
+        refused(&vic.run(scene, &["user", "remove", "ada"], "")?, "vic may not administer")?;
 
         signs_in_at_the_site(scene, &vic)?;
         let north = json!({ "region": "north" });

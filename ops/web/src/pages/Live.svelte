@@ -148,7 +148,7 @@
       </button>
     {/if}
   </div>
-  <div class="screen" bind:this={wall}>
+  <div class="monitor" bind:this={wall}>
     <AlarmList {site} zone={fleet.zone(site)} onopen={(alarm) => opened.choose(alarm)} />
     <div class="watched">
       <Loaded of={list}>

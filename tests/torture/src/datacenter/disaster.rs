@@ -63,7 +63,7 @@ pub(super) fn play(
         stage.rig.hubs[survivor].remove_lost(&stage.rig.hubs[victim])?;
     }
     let went_on = wall();
-    let lost = count_lost(stage, survivor, &only_in_bucket)?;
+    let lost = count_lost(stage, survivor, fate, &only_in_bucket)?;
     ensure!(lost > 0 || !loses_bucket, "the replica lacked nothing of {only_in_bucket:?}");
     stage.await_acked()?;
     stage.acked.check_plays_except(&stage.rig, survivor, (THRIFTY_SITE, &only_in_bucket))?;
@@ -170,12 +170,20 @@ fn check_prediction(stage: &Stage, asked: usize, prediction: &Value) -> anyhow::
 }
 
 /// Waits until each of the thrifty site's `periods` either plays or is called lost. Returns how many are called lost.
-fn count_lost(stage: &Stage, asked: usize, periods: &[Range<UnixMicros>]) -> anyhow::Result<usize> {
+/// A node that is only cut off may still have them, so they may be said to be there instead.
+fn count_lost(
+    stage: &Stage,
+    asked: usize,
+    fate: Fate,
+    periods: &[Range<UnixMicros>],
+) -> anyhow::Result<usize> {
     let node = &stage.rig.hubs[asked];
     let is_lost = |period: &Range<UnixMicros>| {
         let coverage = node.get(&stage.path(THRIFTY_SITE, "coverage", period.clone()))?;
         let says_lost = |span: &Value| {
-            span["state"] == "gap" && (span["cause"] == "corrupt" || span["cause"] == "disk_lost")
+            let is_gap =
+                span["state"] == "gap" && (span["cause"] == "corrupt" || span["cause"] == "disk_lost");
+            is_gap || (fate == Fate::CutOff && span["state"] == "elsewhere")
         };
         if list(&coverage["spans"]).iter().all(says_lost) {
             return Ok(true);

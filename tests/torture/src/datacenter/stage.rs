@@ -22,8 +22,8 @@ const CAMERA: &str = "till";
 const SITES: usize = 3;
 const ROUND_TRIP: Duration = Duration::from_millis(30);
 const START: Duration = Duration::from_secs(30);
-/// A store that went back is noticed within a minute, and then has to be repaired.
-pub(super) const REPAIR: Duration = Duration::from_secs(120);
+/// Garage and MinIO need up to two minutes to give up a server that has fallen silent, and then the hub may have to repair the store.
+pub(super) const REPAIR: Duration = Duration::from_secs(180);
 
 pub(super) struct Stage {
     pub(super) layout: Layout,

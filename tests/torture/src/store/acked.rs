@@ -127,15 +127,27 @@ impl Acked {
 
     /// Waits until the sites have recorded beyond `until`, and know all before as acknowledged.
     pub(crate) fn await_all(&self, rig: &Rig<impl Network>, until: UnixMicros) -> anyhow::Result<()> {
-        for (site, camera) in self.streams(rig) {
-            let site = &rig.sites[site];
+        for (index, camera) in self.streams(rig) {
+            let site = &rig.sites[index];
+            // A hub that has lost such a segment withdraws its acknowledgement, and the site can't send it again.
+            let is_deleted = |span: &Value| {
+                let is_it = |name: &Name| {
+                    (name.site, &name.camera) == (index, &camera)
+                        && span["origin"] == name.origin.to_string()
+                        && span["seq"] == name.seq
+                };
+                self.segments.iter().any(|(name, segment)| segment.is_deleted && is_it(name))
+            };
             eventually(
                 &format!("{camera} of {} is acknowledged until {}", site.name, until.0),
-                PATIENCE,
+                self.patience.max(PATIENCE),
                 || {
                     let spans = self.spans(site, &camera, until)?;
                     let is_open = |span: &&Value| {
-                        !is_acked(span) && span["state"] != "gap" && span["state"] != "restoring"
+                        !is_acked(span)
+                            && span["state"] != "gap"
+                            && span["state"] != "restoring"
+                            && !is_deleted(span)
                     };
                     let open = spans.iter().find(is_open).or(spans.last().filter(|last| !is_acked(last)));
                     open.map_or(Ok(()), |span| bail!("the site has {span}"))
