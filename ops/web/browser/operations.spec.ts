@@ -233,8 +233,9 @@ test('a case across the failover is held, and its one download passes both check
   const video = join(folder, await till.locator('small').innerText());
   const sha256 = createHash('sha256').update(readFileSync(video)).digest('hex');
   await expect(till).toContainText(sha256);
+  await page.locator('details:has(.steps-list) > summary').click();
   const authority = await download(page, /ca\.pem/);
-  const [fingerprint, command] = await page.locator('.steps-list code').allTextContents();
+  const [fingerprint, command] = await page.locator('.steps-list code').allInnerTexts();
   expect(verify(video, ...command.split(' ').slice(3))).toMatchObject({
     verdict: 'verified',
     authorities: [fingerprint],
@@ -350,7 +351,9 @@ test('a viewer finds no action and no site that is not allowed', async ({ page }
     await expect(page.getByRole('main')).toContainText(text);
     await expect(page.locator('main :is(button, summary)')).toHaveText(controls);
     await expect(
-      page.locator('a:is([href^="/exports"], [href^="/a"], [href="/join"], [href="/hub"], [href$="/cameras"])'),
+      page.locator(
+        'a:is([href^="/exports"], [href^="/a"]:not([href="/alarms"]), [href="/join"], [href="/hub"], [href$="/cameras"])',
+      ),
     ).toHaveCount(0);
     await expect(page.locator('body')).not.toContainText('Mill Street');
   }

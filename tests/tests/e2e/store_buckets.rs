@@ -198,12 +198,17 @@ fn a_copy_of_the_bucket_is_protected_only_once_its_objects_are_locked() {
         let is_protected = |status: &Value| status["protection"]["state"] == "protected";
         await_new_packs(store)?;
         await_status(hub, "the store is protected", is_protected)?;
+        // The stop may leave a later pack without its index object. Nothing needs that one, so it gets no lock.
+        let indexed = store.objects("packs/")?;
         await_new_packs(store)?;
         hub.stop()?;
         for object in store.objects("")? {
             store.write(&format!("copy/{}", object.name), &store.read(&object.name)?)?;
         }
-        let copies = [store.versions("copy/packs/")?, store.versions("copy/keys/")?].concat();
+        let mut copies = store.versions("copy/packs/")?;
+        copies.retain(|copy| indexed.iter().any(|pack| copy.name.ends_with(&pack.name)));
+        ensure!(!copies.is_empty(), "no pack was copied");
+        copies.extend(store.versions("copy/keys/")?);
         ensure!(copies.iter().all(|copy| store.locked_until(copy).is_err()), "a copy is locked already");
         hub.change(|text| text.replace("/hub-objects\"", "/hub-objects/copy\""))?;
         hub.start()?;

@@ -316,7 +316,8 @@ mod tests {
         );
     }
 
-    /// A new operation about one site must be given a node, or be listed here.
+    /// A new operation about one site must be given a node, or be listed here. Those of a support desk need only a connection to
+    /// the site, which every node has.
     #[test]
     fn only_operations_of_the_control_log_are_answered_where_they_arrive() {
         let api = crate::api::routes::openapi_document();
@@ -337,11 +338,15 @@ mod tests {
             [
                 "access-code",
                 "actions",
+                "cameras/{camera}/restart",
                 "holds",
                 "holds/{hold}/release",
                 "labels",
                 "partner",
+                "recorder-log",
+                "restart",
                 "settings",
+                "support-report",
                 "why"
             ]
         );

@@ -45,11 +45,18 @@ export function withoutCommands(text: string): string {
     .replace(/[;:]$/, '');
 }
 
-/** Parts a message into its plain clauses, and those that have a command or name a configuration file. */
+/**
+ * Parts a message into its plain clauses, and those that have a command or name a configuration file.
+ * If it begins with such a clause, the others would mislead without it, so none of it is plain.
+ */
 export function splitTechnical(text: string): [plain: string, technical: string] {
   const clauses = text.match(/(?:`[^`]*`|[^`.;:]|[.;:](?! )|`)*(?:[.;:] |$)/g) ?? [];
   const isTechnical = (clause: string) =>
     /`(sudo|holdfast|site-agent|dc-hub|systemctl|journalctl)[ `-]|\b(site|hub|gateway)\.toml\b/.test(clause);
+  if (isTechnical(clauses[0] ?? '')) return ['', text];
   const joined = (chosen: string[]) => chosen.join('').trim().replace(/[;:]$/, '');
-  return [joined(clauses.filter((clause) => !isTechnical(clause))), joined(clauses.filter(isTechnical))];
+  const ended = clauses.map((clause, at) =>
+    isTechnical(clauses[at + 1] ?? '') ? clause.replace(/[;:] $/, '. ') : clause,
+  );
+  return [joined(ended.filter((clause) => !isTechnical(clause))), joined(clauses.filter(isTechnical))];
 }
