@@ -305,6 +305,7 @@ fn templates_have_every_key() {
                 "openid.group[0]" => "[[openid.group]]",
                 "drill[0]" => "[[drill]]",
                 "alert[0]" => "[[alert]]",
+                "alarm[0]" => "[[alarm]]",
                 "module[0]" => "[[module]]",
                 "event_token[0]" => "[[event_token]]",
                 "watch_token[0]" => "[[watch_token]]",
@@ -365,6 +366,15 @@ kinds = ["not_recorded", "unknown"]
 [[alert]]
 events = ["person", "motion"]
 mail = ["guard@example.com"]
+cameras = ["back-door"]
+hours = ["mon-fri 20:00-07:00", "sat-sun"]
+time_zone = "Europe/Berlin"
+[[alert]]
+alarms_after_s = 120
+mail = ["supervisor@example.com"]
+[[alarm]]
+sites = ["shop-1"]
+labels = { region = "north" }
 cameras = ["back-door"]
 hours = ["mon-fri 20:00-07:00", "sat-sun"]
 time_zone = "Europe/Berlin"
