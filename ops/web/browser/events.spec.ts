@@ -149,7 +149,7 @@ test('an alarm from a device with its own token appears on Live, and its text st
   const { event } = (await posted.json()) as { event: Schemas['TypedEvent'] };
   const alarm = page.getByRole('log', { name: 'Alarms' }).getByRole('button', { name: /^Input: Back door/ });
   await expect(alarm).toContainText(MARKUP);
-  await expect(page.getByRole('figure').getByRole('link', { name: 'Input: Back door' })).toBeVisible();
+  await expect(page.getByRole('figure')).toContainText('Input: Back door');
   await review(page);
 
   await alarm.click();

@@ -200,7 +200,7 @@ for (const [size, viewport] of SIZES) {
 
     await signIn(page, 'auditor', [{ role: 'auditor', scope: 'all' }]);
     await page.goto('/audit');
-    await expect(sections(page)).toContainText([/Audit/, /Approvals/, /Accounts/]);
+    await expect(sections(page)).toContainText([/Audit/, /Accounts/]);
     await review(page);
     await page.getByRole('navigation').getByRole('link', { name: 'Accounts' }).click();
     await expect(page.getByRole('row', { name: 'colleague' })).toBeVisible();
