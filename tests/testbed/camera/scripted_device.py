@@ -3,8 +3,8 @@
 
     scripted_device.py ADDRESS
 
-It prints its port. Each line on its input is a JSON object with changes of `Settings`, and is answered with a line that says
-what the device has seen. It ends with its input. Every path is a channel, and the user is `viewer`.
+It prints its port. Each line on its input is a JSON object with changes of `Settings`, and is answered with a line
+that says what the device has seen. It ends with its input. Every path is a channel, and the user is `viewer`.
 """
 
 import asyncio
@@ -19,7 +19,9 @@ import struct
 import sys
 
 PARAMETER_SETS = [base64.b64decode("Z0LAHtkDxWhAAAADAEAAAAwDxYuS"), base64.b64decode("aMuMsg==")]
-DESCRIPTION = "v=0\r\no=- 1 1 IN IP4 0.0.0.0\r\ns=nvr\r\nm=video 0 RTP/AVP 96\r\na=rtpmap:96 H264/90000\r\na=control:video\r\n"
+DESCRIPTION = (
+    "v=0\r\no=- 1 1 IN IP4 0.0.0.0\r\ns=nvr\r\nm=video 0 RTP/AVP 96\r\na=rtpmap:96 H264/90000\r\na=control:video\r\n"
+)
 FPS = 5
 HANG_UP = 0
 
