@@ -260,6 +260,9 @@ impl SupportApi {
             Ok(log) => report.log = Some(log),
             Err(error) => report.missing.push(format!("the site's log: {error}")),
         }
+        if cameras.is_empty() {
+            report.missing.push("the cameras' dialogues: the hub knows no camera of the site yet".to_owned());
+        }
         let diagnose = |camera: String| async move {
             let answer =
                 self.ask(site, Request::Diagnose { camera: camera.clone() }, "diagnose a camera").await;

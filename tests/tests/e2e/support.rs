@@ -182,11 +182,12 @@ fn a_site_of_634ffe54_says_that_it_is_too_old_and_records_on() {
         for command in ["site logs shop-1", "site restart shop-1 --yes", "camera restart shop-1 door --yes"] {
             ensure_refused(&scene.rig.hubs[0], command, "is too old to")?;
         }
-        let found = report(scene)?;
-        ensure!(
-            found["missing"].to_string().contains("too old") && found["cameras"]["door"].is_object(),
-            "{found}"
-        );
+        eventually("the report has what such a site can give", PATIENCE, || {
+            let found = report(scene)?;
+            let missing = found["missing"].to_string();
+            ensure!(missing.contains("too old") && found["cameras"]["door"].is_object(), "{missing}");
+            Ok(())
+        })?;
         scene.await_recorded(Side::Hub, 0, wall(), 2.0)
     });
 }
