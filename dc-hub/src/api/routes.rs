@@ -114,7 +114,7 @@ pub(crate) async fn start(
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let public_certificate = PublicCertificate::start(node);
     let link_address = public_certificate.link_address(running_config.clone());
-    let other_nodes = HubNodes::new(relay, log, &hub, &cases, &storage);
+    let other_nodes = HubNodes::new(relay, log, &hub, &cases, &storage, vault.archive());
     let holds = holds::http::HoldApiState::start(node, keepers, tails.clone(), other_nodes.clone());
     let more =
         routes(downlink, &storage, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
@@ -264,7 +264,7 @@ pub(crate) async fn start(
     let picture = move |site, camera, at| stills.clone().of_camera(site, camera, at).boxed();
     alerts::events::start(&alerts, vault.archive(), Arc::new(picture), workers);
     report::mail::ReportMailer { reporter, survey: relayed.survey(), alerts }.start(workers);
-    other_nodes.serve(relayed, vault.archive().read_only(), tails);
+    other_nodes.serve(relayed, tails);
     let router = compat::api::translated(router, config.failback_active_min);
     let rtsp = rtsp.map(|rtsp| rtsp.start(viewing, workers));
     let shutdown = workers.shutdown_token();

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{CAMERA, Cluster, play};
+use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play, play_in};
 use holdfast_tests::rot;
 use holdfast_tests::scene::{PATIENCE, number};
 use testbed::rig::{Daemon, eventually, wait_until};
@@ -142,6 +142,36 @@ fn new_footage_leaves_a_dead_keeper_and_old_footage_follows_only_once_that_is_de
         third.remove_lost(keeper)?;
         wait_until("the site sends what the lost node had", PATIENCE, || has_all(third, "shop-1", &older))?;
         await_in_sync(cluster, 3 - at - next, 0)
+    });
+}
+
+#[test]
+#[ignore = "long: sites wait 20 s for their keeper; ops/test.sh --long"]
+fn a_new_keeper_calls_nothing_a_gap_that_a_cut_off_keeper_may_have_accepted() {
+    let cluster = Cluster::new(Layout { hubs: 3, sites: 1, ..Layout::default() }).unwrap();
+    play_in(cluster.without_standbys().unwrap(), |cluster| {
+        let (at, site) = (cluster.vault_node(0)?, &cluster.sites[0]);
+        let [keeper, one, other] = [0, 1, 2].map(|next| &cluster.hubs[(at + next) % 3]);
+        for node in [one, other] {
+            node.cut(keeper)?;
+            node.cut(site)?;
+        }
+        let successor = eventually("the majority moves the site", PATIENCE, || {
+            let id = one.get("/control")?["sites"]["shop-1"]["vault"].as_u64().context("no keeper")?;
+            Some(&cluster.hubs[id as usize - 1]).filter(|node| node.name != keeper.name).context("not yet")
+        })?;
+        let moved = wire::clock::wall();
+        cluster.await_recorded(keeper, 0, moved, 4.0)?;
+        let path =
+            format!("/sites/shop-1/cameras/{CAMERA}/coverage?from={}&to={}", moved.0, moved.0 + 4_000_000);
+        let spans = successor.get(&path)?["spans"].take();
+        let states = Vec::from_iter(spans.as_array().context("no spans")?.iter().map(|span| &span["state"]));
+        ensure!(states == ["elsewhere"], "{spans:#}");
+        let fetch = serde_json::json!({ "stream": "main", "from_us": moved.0, "to_us": moved.0 + 4_000_000 });
+        successor.post(&format!("/sites/shop-1/cameras/{CAMERA}/fetch"), &fetch)?;
+
+        [keeper, one, other, site].into_iter().try_for_each(Daemon::heal)?;
+        cluster.await_recorded(successor, 0, moved, 4.0)
     });
 }
 

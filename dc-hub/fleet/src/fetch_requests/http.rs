@@ -147,10 +147,14 @@ impl HubFetches {
         self.all().await.into_iter().find(is_meant).ok_or_else(unknown)
     }
 
+    /// A new keeper knows a site's cameras only from the control log, until the site has connected to it.
     fn knows(&self, site: &SiteId, stream: &StreamId) -> bool {
         let is_known =
             |names: &std::collections::BTreeMap<String, String>| names.contains_key(stream.camera());
-        self.sites.state(site).is_some_and(|state| is_known(&state.names))
+        let state = self.log.state();
+        let mut registered = state.site(site).into_iter().flat_map(|site| site.cameras.keys());
+        registered.any(|camera| camera.local() == stream.camera())
+            || self.sites.state(site).is_some_and(|state| is_known(&state.names))
             || self.requests.archive.streams().contains(&(site.clone(), stream.clone()))
     }
 }

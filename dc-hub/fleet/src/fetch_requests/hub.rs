@@ -26,7 +26,7 @@ pub struct HubFetches {
     pub(super) requests: Arc<FetchRequests>,
     pub(super) sites: Arc<SiteRegistry>,
     storage: Storage,
-    log: ControlLog,
+    pub(super) log: ControlLog,
     relay: Relay,
     /// Held while a request moves into the log, so that it isn't cancelled in one place only.
     moving: tokio::sync::Mutex<()>,

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::ArchiveReader;
 use archive::others::{self, ArchiveLink, OtherArchive, OtherArchives};
 use archive::unfinished::UnfinishedSegments;
+use archive::{ArchiveReader, LedgerRecord};
 use bytes::Bytes;
 use cluster::relay::{NodeReach, Raw, Relay, RelayError, call};
 use custody::keepers::losses_of;
@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use wire::{SiteId, UnixMicros};
 
 use super::HubNodes;
-use super::places::{Place, event_places, places};
+use super::places::{Place, add_unreported, event_places, places};
 
 call!(ARCHIVE = "archive": Raw => Raw);
 /// They have a queue of their own: in that of the API, two nodes whose requests ask each other could wait for ever.
@@ -44,10 +44,15 @@ impl HubNodes {
     /// Removed nodes aren't among them: their footage is lost, not elsewhere.
     pub(super) fn archives_of(&self, site: &SiteId) -> OtherArchives {
         let is_sound = |node| self.hub.is_sound(node);
-        let mut places = places(&self.log.state(), site, &is_sound, self.unstored_since(site));
+        let state = self.log.state();
+        let mut places = places(&state, site, &is_sound, self.unstored_since(site));
+        let is_in_service = state.site(site).is_some_and(|site| !site.revoked);
+        if is_in_service && self.other_keeper(site).is_none() && !self.storage.keeping().has_store() {
+            add_unreported(&mut places, &state, self.received_until(site));
+        }
         places.extend(self.places_unknown_to_the_log());
         places.extend(self.places_with_a_later_index(site, &places));
-        self.archives_at(site, places.into_iter()).with_losses(losses_of(&self.log.state(), site))
+        self.archives_at(site, places.into_iter()).with_losses(losses_of(&state, site))
     }
 
     pub(super) fn event_archives_of(&self, site: &SiteId) -> OtherArchives {
@@ -111,6 +116,12 @@ impl HubNodes {
             (from < until).then_some(Place { node, period: (from, until), is_keeper: false })
         };
         self.log.state().full_voters().filter_map(place).collect()
+    }
+
+    /// The time of the site's latest entry in this node's archive.
+    fn received_until(&self, site: &SiteId) -> Option<UnixMicros> {
+        let last = |_: &_, record: &LedgerRecord| (record.next > 0).then_some(UnixMicros(record.last_us));
+        self.archive.map_site_ledgers(site, last).into_iter().max()
     }
 
     /// Of the site's keeper. `None` unless this node can see the rest in the object store.

@@ -55,6 +55,7 @@ pub(crate) struct HubNodes {
     hub: HubView,
     cases: Cases,
     storage: Storage,
+    archive: ArchiveReader,
     /// For questions from threads that read archives.
     runtime: Handle,
     link_lookups: Places,
@@ -67,6 +68,7 @@ impl HubNodes {
         hub: &HubView,
         cases: &Cases,
         storage: &Storage,
+        archive: &ArchiveReader,
     ) -> Arc<Self> {
         Arc::new(Self {
             relay: relay.clone(),
@@ -74,17 +76,18 @@ impl HubNodes {
             hub: hub.clone(),
             cases: cases.clone(),
             storage: storage.clone(),
+            archive: archive.clone(),
             runtime: Handle::current(),
             link_lookups: Places::new(LINK_LOOKUPS),
         })
     }
 
     /// Begins to answer the other nodes.
-    pub(crate) fn serve(&self, api: RelayedApi, archive: ArchiveReader, tails: Arc<dyn UnfinishedSegments>) {
+    pub(crate) fn serve(&self, api: RelayedApi, tails: Arc<dyn UnfinishedSegments>) {
         requests::serve(&self.relay, api.clone(), self.log.clone());
         feeds::serve(&self.relay, api.clone());
         tiles::serve(&self.relay, api);
-        archives::serve(&self.relay, archive, tails);
+        archives::serve(&self.relay, self.archive.clone(), tails);
     }
 
     /// `None` if it is this node, or if the site has none among the members.

@@ -54,6 +54,29 @@ pub(super) fn places(
         .collect()
 }
 
+/// Widens `places` at a site's keeper, in a hub without an object store. A node accepts a site's footage until it learns that
+/// another one is the keeper, and without a majority it can't tell the log what it has.
+///
+/// `received_until` is the time of the keeper's latest entry of the site. A former keeper may have footage of any time after that,
+/// and while the keeper has no entry at all, so may every node.
+pub(super) fn add_unreported(
+    places: &mut Vec<Place>,
+    state: &ControlState,
+    received_until: Option<UnixMicros>,
+) {
+    let Some(received_until) = received_until else {
+        let period = (UnixMicros::MIN, UnixMicros::MAX);
+        places.retain(|place| place.is_keeper);
+        let others = state.full_voters().filter(|node| places.iter().all(|keeper| keeper.node != *node));
+        let others = Vec::from_iter(others.map(|node| Place { node, period, is_keeper: false }));
+        places.splice(..0, others);
+        return;
+    };
+    for place in places.iter_mut().filter(|place| place.period.1 > received_until) {
+        place.period.1 = UnixMicros::MAX;
+    }
+}
+
 /// A node that can't reach the keeper takes a posted event itself, of any time, and also without a majority. So the log can't tell
 /// which nodes have events, and all are asked. The keeper is first, since only the first that is down is named.
 pub(super) fn event_places(
