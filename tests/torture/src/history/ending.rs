@@ -27,7 +27,11 @@ impl<N: Lines> Player<N> {
         self.tell(format_args!("the faults have ended"));
         self.let_store_loss_be_noticed()?;
         let until = now();
-        if let Err(error) = eventually("all is well", WELL_WITHIN, || self.settle()) {
+        let mut settled = eventually("all is well", WELL_WITHIN, || self.settle());
+        if settled.is_err() && self.explain_lost_objects() {
+            settled = eventually("all else is well", FIGURES_AGREE_WITHIN, || self.settle());
+        }
+        if let Err(error) = settled {
             self.violate(Rule::NeverWell, format!("{error:#}"));
         }
         if let Err(error) =

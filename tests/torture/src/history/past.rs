@@ -26,7 +26,10 @@ pub(super) struct Past {
     pub(super) is_rebuilt: bool,
     /// The store's replica, with the segments of each site that it certainly has.
     pub(super) replica: Option<(Replica, [Vec<Period>; SITES])>,
-    pub(super) was_store_lost: bool,
+    /// When the store last burned or failed over.
+    pub(super) store_lost_at: Option<Time>,
+    /// A check has shown that the objects which the hub reports as lost were lost with the store.
+    pub(super) are_lost_objects_explained: bool,
     /// While the store may be refilled: from when on the hub must know of its loss.
     pub(super) store_loss_known_from: Option<Time>,
 }

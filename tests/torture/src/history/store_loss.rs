@@ -100,7 +100,7 @@ impl<N: Lines> Player<N> {
             self.cases.clear();
         }
         self.past.store_loss_known_from = self.past.store_loss_known_from.max(Some(now() + known_within));
-        self.past.was_store_lost = true;
+        self.past.store_lost_at = Some(now());
         self.count("store_losses");
     }
 
@@ -149,8 +149,26 @@ impl<N: Lines> Player<N> {
             let coverage = ask::json(&self.stage.hubs[node], &path).unwrap_or_default();
             list(&coverage["spans"]).iter().any(|span| span["cause"] == "corrupt")
         };
-        self.past.was_store_lost
+        self.past.store_lost_at.is_some()
             && (problem["kind"] == "store_objects_lost" || problem["kind"] == "damaged")
-            && (0..SITES).any(lacks_footage)
+            && (self.past.are_lost_objects_explained || (0..SITES).any(lacks_footage))
+    }
+
+    /// Returns whether the hub lacks packs from before the store was lost, and nothing else. No timeline shows such a loss if
+    /// another recorder has the same time. The check would repair what the hub has left undone, so any repair counts against it.
+    pub(super) fn explain_lost_objects(&mut self) -> bool {
+        let Some((lost_at, node)) = self.past.store_lost_at.zip(self.stage.answering_nodes().pop()) else {
+            return false;
+        };
+        let checked = self.stage.hubs[node].holdfast_of(None, "store verify --sample 0 --patience 1");
+        let Ok(checked) = checked.map(|printed| printed.json) else { return false };
+        let findings = list(&checked["findings"]);
+        let was_lost_with_store = |finding: &Value| {
+            finding["is_repaired"] == false
+                && finding["footage"]["to_us"].as_i64().is_some_and(|end| end <= lost_at)
+        };
+        self.past.are_lost_objects_explained =
+            !findings.is_empty() && findings.iter().all(was_lost_with_store);
+        self.past.are_lost_objects_explained
     }
 }
