@@ -15,7 +15,6 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use archive::LedgerSender;
-use archive::coverage::{GapCause, SpanKind};
 use common::camera::CameraServer;
 use decide::CameraId;
 use decide::evidence::CameraProbeResult;
@@ -23,6 +22,7 @@ use decide::heartbeat::CameraState;
 use decide::standby::{StandbyReadiness, UnprotectedReason};
 use fleet::FakeControlLog;
 use host::{Host, verify_vault};
+use timeline::coverage::{GapCause, SpanKind};
 
 /// Timeout for a single event, long enough for a busy machine.
 const SOON: Duration = Duration::from_secs(20);
@@ -111,12 +111,12 @@ async fn the_timeline_shows_site_and_standby_footage_without_a_gap() {
     host.wait_for_run_end().await;
     let spans = host.timeline("one", began);
     let from = |origin| {
-        let by = |span: &&archive::coverage::Span| matches!(&span.what, SpanKind::Recorded { ledger, .. } if ledger.origin == origin);
+        let by = |span: &&timeline::coverage::Span| matches!(&span.what, SpanKind::Recorded { ledger, .. } if ledger.origin == origin);
         spans.iter().filter(by).map(|span| (span.start, span.end)).next_back()
     };
     let ((_, home_until), (_, away_until)) = (from(home).unwrap(), from(beat.origin).unwrap());
     assert!(away_until > home_until, "{spans:?}");
-    let hole = |span: &archive::coverage::Span| {
+    let hole = |span: &timeline::coverage::Span| {
         span.start > spans[0].end && span.end < away_until && !matches!(span.what, SpanKind::Recorded { .. })
     };
     assert!(!spans.iter().any(hole), "the standby goes on where the site ends: {spans:?}");
@@ -146,7 +146,7 @@ async fn a_camera_with_one_session_is_handed_over() {
     let beat = host.wait_for_heartbeat(|beat| beat.applied_index == log).await;
     let state = |id: &str| beat.cameras.iter().find(|one| one.camera == camera(id)).unwrap().state;
     assert_eq!((state("one"), state("two")), (CameraState::Idle, CameraState::Recording));
-    let handed_over = |span: &archive::coverage::Span| {
+    let handed_over = |span: &timeline::coverage::Span| {
         matches!(&span.what, SpanKind::Gap { cause: GapCause::HandOver, .. })
     };
     host.timeline_with("one", asked, |spans| spans.iter().any(handed_over)).await;
@@ -331,7 +331,7 @@ async fn a_killed_hub_recovers_its_footage_and_resumes_with_a_new_origin() {
     host.apply(&fleet);
     let beat = host.wait_for_heartbeat(|beat| beat.cameras[0].keyframes >= 2).await;
     assert_ne!(beat.origin, first);
-    let recorded = |span: &&archive::coverage::Span| matches!(span.what, SpanKind::Recorded { .. });
+    let recorded = |span: &&timeline::coverage::Span| matches!(span.what, SpanKind::Recorded { .. });
     let until = recovered.iter().filter(recorded).map(|span| span.end).max().unwrap();
     let killed_at = recovered.iter().filter(recorded).map(|span| span.start).min().unwrap();
     assert!(until.since(killed_at) >= Duration::from_secs(6), "what was open is taken in: {recovered:?}");

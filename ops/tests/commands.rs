@@ -17,8 +17,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 
 use api::status::{HubStatus, Status};
-use archive::retention::TombstoneDestination;
-use archive::scrub;
+use archive::TombstoneDestination;
 use archive::unfinished::NoUnfinishedSegments;
 use cluster::config::defaults as hub_defaults;
 use serde_json::{Value, json};

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use api::status::{FootageOutsideHours, RoomLimit, UnreachedRetention};
 use archive::ArchiveReader;
-use archive::retention::RetentionStatus;
-use archive::retention::plan::RetentionPolicy;
 use catalog::settings::{ExceptionReason, SettingException};
 use parking_lot::Mutex;
 use recorder::outside_hours::{self, HoursSince};
 use recorder::settings::Schedule;
+use retention::RetentionStatus;
+use retention::plan::RetentionPolicy;
 use sender::room::{self, Demand, Shortfall};
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};

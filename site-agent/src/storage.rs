@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::Context;
 use archive::Archive;
-use archive::holds::{PartnerHolds, SiteHolds};
-use archive::retention::plan::{DeletionRules, RetentionPolicy};
-use archive::retention::{self, Holds, OwedLedgers, PRUNING_MARGIN, PruningRules};
 use archive::segment_files::SegmentFile;
+use retention::plan::{DeletionRules, RetentionPolicy};
+use retention::site_holds::{PartnerHolds, SiteHolds};
+use retention::{self, Holds, OwedLedgers, PRUNING_MARGIN, PruningRules};
 use sender::UplinkStatus;
 use wire::{OriginKind, SiteId, proto};
 

@@ -7,13 +7,13 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::coverage::{GapCause, Span, SpanKind, totals};
-use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{Archive, ArchiveError, VaultArchive};
 use serde_json::Value;
 use testbed::oracle::{self, Comparison, Recorded, Sent};
 use testbed::rig::{Rig, programs, wait_until};
+use timeline::coverage::{GapCause, Span, SpanKind, totals};
+use timeline::{TimelineContext, timeline};
 use wire::entry::Entry;
 use wire::proto::Segment;
 use wire::{LedgerId, Seq, SiteId, StreamId, UnixMicros};

@@ -23,10 +23,10 @@ use std::time::Duration;
 use alert::AlertSettings;
 use alert::config::{AlarmSection, AlertSection, AlertSections, MailSection, PingSection, ReportSection};
 use archive::disks::DiskConfig;
-use archive::retention::plan::RetentionPolicy;
-use archive::scrub::plan::ScrubRules;
+use archive::settings::disks;
 use archive::settings::disks::DiskSection;
-use archive::settings::{disks, storage_limits};
+use retention::plan::RetentionPolicy;
+use scrub::plan::ScrubRules;
 use serde::Deserialize;
 use service::compat::{CompatibilitySection, Release};
 use service::config::check::Validator;
@@ -317,7 +317,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let vault = VaultConfig {
         dir,
         disks,
-        keep: storage_limits::retention_policy("vault", keep, RetentionPolicy::default(), &mut check)
+        keep: retention::settings::retention_policy("vault", keep, RetentionPolicy::default(), &mut check)
             .unwrap_or_default(),
         keep_min: Duration::from_secs_f64(keep_days_min.max(0.0) * 86_400.0),
         site_keep_days_min: check
@@ -327,7 +327,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             let range = defaults::SHORTEN_AFTER_S_RANGE;
             Duration::from_secs(check.integer("vault.shorten_after_s", Some(stated), 0, range))
         }),
-        scrub: storage_limits::scrub_interval("vault", section.scrub_days, &mut check),
+        scrub: scrub::settings::scrub_interval("vault", section.scrub_days, &mut check),
         ballast_bytes: defaults::BALLAST_BYTES,
         journal_file_bytes: defaults::JOURNAL_FILE_BYTES,
     };

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use archive::retention::plan::{DeletionRules, UnackedPolicy, Watermarks};
-use archive::retention::{
-    self, DeletionRulesLookup, Holds, RetentionSettings, RetentionStatus, TombstoneDestination,
-};
-use archive::scrub::{self, RepairSource, ScrubSettings, ScrubStatus};
+use archive::TombstoneDestination;
 use archive::settings::defaults::FREE_LOW_MB;
 use cluster::NodeContext;
 use cluster::config::RunningConfig;
 use cluster::positions::SitePositions;
 use cluster::sites::SiteRegistry;
 use cluster::time::NodeClock;
+use retention::plan::{DeletionRules, UnackedPolicy, Watermarks};
+use retention::{self, DeletionRulesLookup, Holds, RetentionSettings, RetentionStatus};
+use scrub::{self, RepairSource, ScrubSettings, ScrubStatus};
 use service::workers::{Task, Thread, Workers};
 use vault::Vault;
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use archive::retention::plan::CameraKey;
-use archive::retention::{Daily, DeletionRulesLookup};
 use cluster::NodeContext;
 use cluster::sites::SiteRegistry;
 use control_log::ControlLog;
+use retention::plan::CameraKey;
+use retention::{Daily, DeletionRulesLookup};
 use service::workers::Worker;
 use vault::Vault;
 use vault::journal::{JournalCompactor, JournaledSegment};

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use api::footage::{Gap, Gaps, Period};
 use api::report::{CauseTotal, ReportedGap, ReportedSite};
-use archive::coverage::{CoverageState, GapCause, SummarySpan, cause_name};
-use archive::timeline::Overview;
 use serve::SurveyedSite;
 use takeover::drills::PastDrill;
+use timeline::Overview;
+use timeline::coverage::{CoverageState, GapCause, SummarySpan, cause_name};
 use wire::{OriginKind, SiteId, StreamId, UnixMicros};
 
 use super::takeovers::{self, StandbyFootage};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::Archive;
+use archive::TombstoneDestination;
 use archive::live::LiveSegments;
-use archive::retention::TombstoneDestination;
 use archive::unfinished::NoUnfinishedSegments;
 use cluster::config::{CameraAddressPolicy, PerSiteLimits};
 use cluster::sites::SiteRegistry;

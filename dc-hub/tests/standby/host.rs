@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use archive::coverage::{Span, Viewpoint};
 use archive::live::LiveSegments;
-use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::verify::{VerifyReport, verify};
 use cluster::config::CameraAddressPolicy;
@@ -20,6 +18,8 @@ use takeover::standby::{
     CameraProtection, StandbyConfigStore, StandbyHost, StandbyHostOptions, StandbyReportReceivers,
 };
 use tempfile::TempDir;
+use timeline::coverage::{Span, Viewpoint};
+use timeline::{TimelineContext, timeline};
 use url::Url;
 use vault::Vault;
 use wire::seal::OpeningKey;

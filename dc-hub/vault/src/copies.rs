@@ -193,9 +193,9 @@ impl VaultView for CopiesView<'_> {
 #[cfg(test)]
 mod tests {
     use archive::fixtures::{ledger, segment, site};
-    use archive::retention::plan::DeletionRules;
-    use archive::retention::{OwedLedgers, PruningRules, prune};
     use archive::{Archive, NextEntries, fixtures};
+    use retention::plan::DeletionRules;
+    use retention::{OwedLedgers, PruningRules, prune};
 
     use super::*;
 

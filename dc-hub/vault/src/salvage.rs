@@ -12,7 +12,7 @@ mod limit;
 mod pieces;
 mod stalls;
 
-use archive::retention::TombstoneDestination;
+use archive::TombstoneDestination;
 use archive::{ArchiveChange, ArchiveError, LedgerSender, StoredSegment};
 use service::failpoint;
 use wire::proto::entry::Kind;

@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::disks::DiskConfig;
-use archive::retention::{TombstoneDestination, record_as_lost};
 use archive::{
     ArchiveChange, ArchiveError, LedgerSender, SegmentEntry, SpaceReservation, VaultArchive, VaultChange,
 };
+use archive::{TombstoneDestination, record_as_lost};
 use parking_lot::Mutex;
 use recorder::recording::virtual_server;
 use tokio::sync::Semaphore;
@@ -533,10 +533,10 @@ impl VaultView for Vault {
 
 #[cfg(test)]
 mod tests {
-    use archive::coverage::{SpanKind, Viewpoint};
     use archive::fixtures::{ledger, site};
-    use archive::timeline::{TimelineContext, timeline};
     use archive::unfinished::NoUnfinishedSegments;
+    use timeline::coverage::{SpanKind, Viewpoint};
+    use timeline::{TimelineContext, timeline};
 
     use super::*;
     use crate::fixtures::{agent, enter_segment};

@@ -1,11 +1,11 @@
 //! Where the footage of a stream is read.
 
 use access::Sight;
-use archive::others::{OtherArchives, OwnStream};
-use archive::timeline::runs::SiteRunIndex;
-use archive::timeline::{MisdatedFootage, Timeline, TimelineContext};
 use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, SegmentReader};
+use timeline::others::{OtherArchives, OwnStream};
+use timeline::runs::SiteRunIndex;
+use timeline::{MisdatedFootage, Timeline, TimelineContext};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
 #[derive(Clone)]

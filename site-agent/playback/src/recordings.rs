@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use access::Sight;
-use archive::coverage::{RecordingCompleteness, Span, SpanKind};
-use archive::timeline::{MisdatedFootage, Timeline};
 use media::proof::{MIN_DURATION, fragment_times};
 use media::read::fragment_info;
+use timeline::coverage::{RecordingCompleteness, Span, SpanKind};
+use timeline::{MisdatedFootage, Timeline};
 use wire::{LedgerId, SegmentNumber, UnixMicros, proto};
 
 use crate::edges::distinct_starts;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use api::status::FootageOutsideHours;
 use archive::ArchiveReader;
-use archive::coverage::RecordedSegment;
-use archive::timeline::condensed_history;
+use timeline::condensed_history;
+use timeline::coverage::RecordedSegment;
 use wire::{OriginKind, SiteId, StreamId, UnixMicros};
 
 use crate::settings::Schedule;

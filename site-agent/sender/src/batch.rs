@@ -208,9 +208,9 @@ pub fn unpack_pruned(message: &proto::Pruned) -> anyhow::Result<PrunedEntries> {
 #[cfg(test)]
 mod tests {
     use archive::fixtures::{check, gap, ledger, open_ledger, record, site, store_unchecked};
-    use archive::retention::plan::DeletionRules;
-    use archive::retention::{OwedLedgers, PruningRules, prune};
     use archive::{VaultArchive, VaultChange};
+    use retention::plan::DeletionRules;
+    use retention::{OwedLedgers, PruningRules, prune};
     use wire::UnixMicros;
     use wire::proto::entry::Kind;
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::PredictedFootageLoss;
-use archive::timeline::runs::FORECAST;
+use archive::ledger_ending::FORECAST;
 use archive::{Archive, ArchiveChange};
 use parking_lot::Mutex;
 use serde_json::json;

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use archive::retention::record_as_lost;
+use archive::record_as_lost;
 use archive::{ArchiveChange, ArchiveEvent, SegmentEntry};
 use service::failpoint;
 use tokio::sync::broadcast::{self, error::RecvError};

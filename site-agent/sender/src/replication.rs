@@ -11,11 +11,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use api::status::UplinkLine;
-use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use jiff::Timestamp;
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
 use parking_lot::{Mutex, MutexGuard};
+use retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use service::state_file::StateFile;
 use tokio::sync::watch;
 use wire::dial::PathIndex;

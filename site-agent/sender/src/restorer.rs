@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::Archive;
-use archive::retention::TombstoneDestination;
-use archive::retention::plan::DeletionRules;
+use archive::TombstoneDestination;
 use parking_lot::Mutex;
+use retention::plan::DeletionRules;
 use wire::{LedgerId, RangeSet};
 
 use crate::context::SenderContext;

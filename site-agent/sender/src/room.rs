@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use archive::retention::plan::{CameraKey, RetentionPolicy};
 use archive::{ArchiveReader, LedgerRecord};
+use retention::plan::{CameraKey, RetentionPolicy};
 use wire::{OriginKind, StreamId, UnixMicros};
 
 const MINUTE: Duration = Duration::from_secs(60);

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use api::status::Storage;
-use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::{ArchiveReader, LedgerRecord};
+use retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use wire::session::disk_contents::DiskContents;
 use wire::{LedgerId, OriginKind, Seq, SiteId, UnixMicros, proto};
 

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use archive::retention::plan::{
+use retention::plan::{
     CameraKey, DeletionReason, DeletionRules, DeletionSortKey, DiskFreeSpace, Hold, RetentionInputs, Segment,
     UnackedPolicy, Watermarks, plan as retain, tombstone_cause,
 };

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use archive::retention::plan::RetentionPolicy;
 use catalog::settings::FootageSettings;
 use recorder::settings::sections::CameraSection;
+use retention::plan::RetentionPolicy;
 use sender::around_events::EventRule;
 use service::config::check::Validator;
 use wire::{ReplicationMode, StreamId};

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use archive::retention::plan::RetentionPolicy;
 use recorder::settings::sections::validate_cameras;
+use retention::plan::RetentionPolicy;
 use service::config::check::Validator;
 use wire::SiteId;
 

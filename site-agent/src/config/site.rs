@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use archive::disks::DiskConfig;
 use archive::live::LiveSegments;
-use archive::retention::plan::{self, DeletionRules, RetentionPolicy, UnackedPolicy, Watermarks};
-use archive::scrub::plan::ScrubRules;
 use catalog::keep::age_at_site;
 use jiff::tz::TimeZone;
 use modules::{Module, ModuleHost};
 use recorder::recording::camera::{DeviceRegistry, FailedLoginLimit};
 use recorder::recording::virtual_server::VirtualServerContext;
 use recorder::settings::{Camera, CameraMemory, StandbySettings, Stream, standby_config};
+use retention::plan::{self, DeletionRules, RetentionPolicy, UnackedPolicy, Watermarks};
+use scrub::plan::ScrubRules;
 use sender::replication::ReplicationConfig;
 use sender::settings::{DailyWindow, Restore, TrafficClassLimit};
 use sender::storage::DAY_S;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use archive::retention::plan::RetentionPolicy;
-use archive::settings::{disks, storage_limits};
+use archive::settings::disks;
 use jiff::tz::TimeZone;
 use recorder::settings::sections::validate_cameras;
 use recorder::settings::standby::validate_standby;
+use retention::plan::RetentionPolicy;
 use service::compat::Release;
 use service::config::check::Validator;
 use service::config::identity::IdentityDefaults;
@@ -176,9 +176,9 @@ fn archive(section: ArchiveSection, check: &mut Validator) -> ArchiveConfig {
         dir,
         segment: Duration::from_secs(segment_s),
         fragment: Duration::from_millis(fragment_ms),
-        keep: storage_limits::retention_policy("archive", keep, RetentionPolicy::default(), check)
+        keep: retention::settings::retention_policy("archive", keep, RetentionPolicy::default(), check)
             .unwrap_or_default(),
-        marks: storage_limits::watermarks(section.free_low_mb, check),
+        marks: retention::settings::watermarks(section.free_low_mb, check),
         ballast_bytes: defaults::BALLAST_BYTES,
         encrypt: section.encrypt.map(|flag| check.flag(Some(flag), false)),
         recovery_fingerprint: section
@@ -186,7 +186,7 @@ fn archive(section: ArchiveSection, check: &mut Validator) -> ArchiveConfig {
             .filter(|text| !text.0.is_empty())
             .and_then(|text| check.parsed("archive.recovery_fingerprint", &text.0, str::parse)),
         unacked: check.choice("archive.unacked", section.unacked),
-        scrub: storage_limits::scrub_interval("archive", section.scrub_days, check),
+        scrub: scrub::settings::scrub_interval("archive", section.scrub_days, check),
         restore: check.choice("archive.restore", section.restore),
         restore_rate_max: restore_rate_max.map(|mbit| mbit * 1e6),
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::holds::SiteHolds;
+use retention::site_holds::SiteHolds;
 use wire::proto;
 
 use super::HeartbeatSender;

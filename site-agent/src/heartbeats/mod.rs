@@ -67,8 +67,8 @@ pub(crate) use paths::{HeartbeatPath, HeartbeatTransport, KEEP_ALIVE, SwitchReas
 pub(crate) use stream::send_heartbeats;
 pub(crate) use voter::Voter;
 
-use archive::holds::SiteHolds;
 use recorder::settings::Drills;
+use retention::site_holds::SiteHolds;
 use service::workers::{Task, Workers};
 use wire::dial::{AddressBook, PathIndex};
 

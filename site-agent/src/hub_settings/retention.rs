@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use archive::retention::plan::RetentionPolicy;
 use catalog::keep::age_at_site;
 use catalog::settings::{Decimal, ExceptionReason, FootageSettings, SiteSettings};
+use retention::plan::RetentionPolicy;
 use sender::storage::DAY_S;
 use wire::UnixMicros;
 

@@ -1,6 +1,6 @@
 mod hours;
 
-use archive::retention::plan::CameraKey;
+use ::retention::plan::CameraKey;
 use catalog::settings::ExceptionReason::{self, BelowFloor, Delayed, InFile, Invalid, Locked};
 use recorder::settings::Tier;
 use serde_json::{Value, json};

@@ -25,11 +25,11 @@ use std::time::Duration;
 
 use api::pairs::Pair;
 use archive::Archive;
-use archive::holds::PartnerHolds;
-use archive::retention::plan::{DeletionRules, RetentionPolicy};
 use parking_lot::Mutex;
 use recorder::recording::camera::DeviceRegistry;
 use recorder::recording::virtual_server::StreamStatuses;
+use retention::plan::{DeletionRules, RetentionPolicy};
+use retention::site_holds::PartnerHolds;
 use sender::replication::ReplicationRulesWatch;
 use service::state_file::StateFile;
 use service::workers::Worker;

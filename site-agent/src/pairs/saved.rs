@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use access::AccessCodeRecord;
-use archive::retention::plan::RetentionPolicy;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost::Message;
 use recorder::settings::Camera;
 use recorder::settings::defaults::HOSTS_MAX;
+use retention::plan::RetentionPolicy;
 use serde::{Deserialize, Serialize};
 use service::state_file::VersionedState;
 use wire::seal::SealingKey;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use archive::retention::plan::RetentionPolicy;
 use prost::Message;
+use retention::plan::RetentionPolicy;
 use wire::seal::{OpeningKey, SealingKey};
 use wire::{SiteId, UnixMicros, proto};
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use api::pairs::{Pair, PairFacts};
-use archive::retention::plan::RetentionPolicy;
 use catalog::settings::{PartnerSettings, PartnerStream};
 use recorder::recording::virtual_server::StreamStatuses;
+use retention::plan::RetentionPolicy;
 use sender::storage::DAY_S;
 use wire::{SiteId, proto};
 

@@ -15,9 +15,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::Archive;
+use archive::TombstoneDestination;
 use archive::live::LiveSegments;
-use archive::retention::TombstoneDestination;
-use archive::scrub;
 use futures::future::OptionFuture;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::retention::plan::{DeletionRules, RetentionPolicy};
-use archive::retention::{self, RetentionSettings, RetentionStatus, TombstoneDestination};
+use archive::TombstoneDestination;
 use archive::{Archive, random_origin_id};
 use recorder::recording::virtual_server;
+use retention::plan::{DeletionRules, RetentionPolicy};
+use retention::{self, RetentionSettings, RetentionStatus};
 use serde_json::json;
 
 use crate::cpu::Snapshot;
@@ -21,7 +22,7 @@ use crate::reconcile::resident_mb;
 const START_MAX: Duration = Duration::from_secs(5);
 /// Target for the index time of one retention step.
 const STEP_MAX: Duration = Duration::from_millis(50);
-/// Segments freed per step, and the pause between steps, as in `site-agent/archive/src/retention/mod.rs`.
+/// Segments freed per step, and the pause between steps, as in `site-agent/retention/src/lib.rs`.
 const STEP: u64 = 64;
 const REST: Duration = Duration::from_millis(20);
 /// Steps that are measured.

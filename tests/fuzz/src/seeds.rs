@@ -94,7 +94,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
 #[allow(clippy::unwrap_used, reason = "for tests")]
 fn pruned() -> Vec<u8> {
     use archive::fixtures::{append, gap, ledger, open_ledger, record};
-    use archive::retention::{OwedLedgers, PruningRules, plan::DeletionRules, prune};
+    use retention::{OwedLedgers, PruningRules, plan::DeletionRules, prune};
     use sender::batch::{Batch, pack};
     let dir = tempfile::tempdir().unwrap();
     let (archive, ledger) = (archive::Archive::open(dir.path()).unwrap(), ledger(1));

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::coverage::GapCause;
 use holdfast_tests::account::{CameraAccount, ensure_still_held, stop_and_verify};
 use holdfast_tests::scene::{
     EntryName, PATIENCE, QUICK, STANDBY, Scene, Side, camera, ends, play, site, spans,
@@ -12,6 +11,7 @@ use holdfast_tests::scene::{
 use serde_json::Value;
 use testbed::oracle;
 use testbed::rig::{Settings, wait_until};
+use timeline::coverage::GapCause;
 use wire::UnixMicros;
 
 /// The maximum length of a fragment, plus a frame's time in transit.

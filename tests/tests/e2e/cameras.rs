@@ -4,13 +4,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::coverage::GapCause;
 use holdfast_tests::account::{CameraAccount, stop_and_verify};
 use holdfast_tests::play::decoded_frames;
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, play, site};
 use media::proof::verify_export;
 use testbed::oracle;
 use testbed::rig::{CameraPlan, wait_until};
+use timeline::coverage::GapCause;
 use wire::UnixMicros;
 
 #[test]

@@ -4,13 +4,13 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::retention::plan::DeletionRules;
-use archive::retention::{OwedLedgers, PRUNING_MARGIN, PruningRules, prune};
 use archive::{Archive, ArchiveChange};
 use holdfast_tests::account::open;
 use holdfast_tests::rot;
 use holdfast_tests::scene::{PATIENCE, QUICK, camera, ends, play, site, spans};
 use media::proof::verify_export;
+use retention::plan::DeletionRules;
+use retention::{OwedLedgers, PRUNING_MARGIN, PruningRules, prune};
 use serde_json::{Value, json};
 use testbed::rig::programs::Release;
 use testbed::rig::{Daemon, EmulatedWan, Rig, RigPlan, eventually, programs};

@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::retention::TombstoneDestination;
+use archive::TombstoneDestination;
 use archive::{Archive, random_origin_id};
 use ops::init::{HubPlan, InstallationPlan, SitePlan, init};
 use serde_json::Value;

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::retention::plan::DeletionRules;
-use archive::retention::{OwedLedgers, PruningRules, prune};
 use holdfast_tests::account::open;
 use holdfast_tests::clock::faketime_library;
 use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_with_store};
 use holdfast_tests::scene::{PATIENCE, ends, spans};
 use media::proof::verify_export;
+use retention::plan::DeletionRules;
+use retention::{OwedLedgers, PruningRules, prune};
 use serde_json::{Value, json};
 use testbed::rig::{Daemon, StoreKind, TestStore, eventually};
 use wire::UnixMicros;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use archive::TombstoneDestination;
 use archive::fixtures::{ledger, site};
-use archive::retention::TombstoneDestination;
 use archive::{Archive, ArchiveChange, LedgerSender};
 use media::proof::{FindingKind, Report, Trust, Verdict, verify_export_with};
 use rand::rngs::StdRng;

@@ -5,10 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::retention::plan::DeletionRules;
-use archive::retention::{self, Holds, RetentionSettings, TombstoneDestination};
+use archive::TombstoneDestination;
 use archive::verify::verify;
 use archive::{Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, OpenSegment};
+use retention::plan::DeletionRules;
+use retention::{self, Holds, RetentionSettings};
 use vault::journal::{JournalError, NewJournalPart, SegmentJournal};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;

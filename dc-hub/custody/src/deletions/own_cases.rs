@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use access::Principal;
 use api::footage::Job;
-use archive::coverage::{SpanKind, Viewpoint};
-use archive::others::OwnStream;
-use archive::timeline::TimelineContext;
-use archive::timeline::runs::SiteRunIndex;
 use decide::CameraId;
 use decide::control::storage::NodeRetention;
 use decide::control::{ControlState, HoldSpec};
+use timeline::TimelineContext;
+use timeline::coverage::{SpanKind, Viewpoint};
+use timeline::others::OwnStream;
+use timeline::runs::SiteRunIndex;
 use wire::{StreamId, UnixMicros};
 
 use super::{Deletions, FootageView};

@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use api::status::SingleCopyPeriod;
-use archive::retention::{Whereabouts, locate_segments};
 use archive::{StoredEntry, UNKNOWN_HOST};
 use decide::control::{ControlState, HoldSpec, HostKind};
 use decide::{HostId, SiteId};
+use retention::{Whereabouts, locate_segments};
 use wire::session::disk_contents::DiskContents;
 use wire::{OriginKind, RangeSet, UnixMicros};
 

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use api::holds::{Covered, HoldView};
 use archive::ArchiveReader;
-use archive::coverage::{GapCause, SpanKind, Viewpoint, cause_name};
-use archive::others::OwnStream;
-use archive::retention::{Availability, availability};
-use archive::timeline::TimelineContext;
-use archive::timeline::runs::SiteRunIndex;
 use archive::unfinished::UnfinishedSegments;
 use decide::control::ControlState;
 use decide::{NodeId, SiteId};
+use retention::{Availability, availability};
 use serve::OtherNodes;
+use timeline::TimelineContext;
+use timeline::coverage::{GapCause, SpanKind, Viewpoint, cause_name};
+use timeline::others::OwnStream;
+use timeline::runs::SiteRunIndex;
 use wire::{StreamId, UnixMicros};
 
 use crate::keepers::{Keepers, streams_with_losses};

@@ -6,11 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::retention::plan::DeletionRules;
 use cluster::positions::committed;
 use cluster::time::NodeClock;
 use control_log::ControlLog;
 use parking_lot::Mutex;
+use retention::plan::DeletionRules;
 use service::workers::Worker;
 use tokio::sync::watch;
 use wire::clock::{self, boot_us};
@@ -89,7 +89,7 @@ fn postponed(mut rules: DeletionRules, by: Duration) -> DeletionRules {
 
 #[cfg(test)]
 mod tests {
-    use archive::retention::plan::RetentionPolicy;
+    use retention::plan::RetentionPolicy;
 
     use super::*;
 

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use access::{Caller, Right};
 use api::holds::{Covered, HoldList, HoldView, NewHold, PlacedHold, ReleaseHold, ReleasedHold};
 use api::status::human;
-use archive::coverage::{GapCause, cause_name};
 use archive::unfinished::UnfinishedSegments;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
@@ -16,6 +15,7 @@ use decide::control::{CommandRefusal, ControlCommand, ControlEvent, ControlState
 use decide::{CameraId, SiteId};
 use futures::future::BoxFuture;
 use serve::{ApiError, AuditDetails, ErrorKind, HoldPlacer, OtherNodes, PageQuery, Reach, needs};
+use timeline::coverage::{GapCause, cause_name};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;

@@ -15,10 +15,10 @@ mod view;
 
 use std::sync::Arc;
 
-use archive::retention::{self, plan};
 use cluster::positions::committed;
 use control_log::ControlLog;
 use decide::control::{ControlState, HoldSpec};
+use retention::{self, plan};
 use service::workers::Worker;
 use tokio::sync::watch;
 

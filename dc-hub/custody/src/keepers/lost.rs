@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::VaultArchive;
-use archive::coverage::{Losses, LostPeriod};
 use cluster::facts::keep_asking;
 use cluster::relay::call;
 use decide::NodeId;
@@ -13,6 +12,7 @@ use decide::control::losses::{DiskReport, ForgottenTime, LOST_RUNS_MAX, LossComm
 use decide::control::{ControlCommand, ControlState, FootagePeriod, LogFormat, SiteRecord};
 use serde::{Deserialize, Serialize};
 use service::workers::Worker;
+use timeline::coverage::{Losses, LostPeriod};
 use wire::session::disk_contents::DiskContents;
 use wire::{OriginId, SiteId, StreamId, UnixMicros};
 

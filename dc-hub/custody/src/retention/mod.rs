@@ -14,8 +14,6 @@ use std::time::Duration;
 
 use api::status::{CopiedRetention, DifferingRetention, KeptLonger, SiteLink, human};
 use archive::ArchiveReader;
-use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
-use archive::retention::{OwedLedgers, PRUNING_MARGIN, PruningRules};
 use cluster::NodeContext;
 use cluster::config::RunningConfig;
 use cluster::sharing::{self, ShareError};
@@ -23,6 +21,8 @@ use control_log::ControlLog;
 use decide::control::storage::{NodeRetention, StorageCommand};
 use decide::control::{ControlCommand, ControlState, LogFormat};
 use decide::{CameraId, SiteId};
+use retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
+use retention::{OwedLedgers, PRUNING_MARGIN, PruningRules};
 
 use crate::storage::{Keeping, Storage};
 

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use api::status::{AppliedRetention, RoomLimit, SiteLink, UnreachedRetention};
 use archive::ArchiveReader;
-use archive::retention::plan::RetentionPolicy;
 use catalog::SiteHours;
 use catalog::keep::SiteKeep;
 use decide::control::ControlState;
 use decide::control::retention::SiteRetention;
 use decide::control::storage::NodeRetention;
 use decide::{CameraId, SiteId};
+use retention::plan::RetentionPolicy;
 use sender::room::{self, Demand, Shortfall};
 
 use super::HubRetention;

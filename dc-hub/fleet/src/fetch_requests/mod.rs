@@ -19,7 +19,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use archive::coverage::Losses;
 use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, Result};
 use custody::storage::Storage;
@@ -27,6 +26,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::compat::Release;
 use service::state_file::{StateFile, VersionedState};
+use timeline::coverage::Losses;
 use tokio::sync::watch;
 use wire::shares::{Refusal, SharedLimit};
 use wire::{LedgerId, RangeSet, ReplicationMode, Seq, SiteId, StreamId, UnixMicros, proto};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use api::fetches::Amount;
-use archive::coverage::{CoverageState, CoverageTotals, Losses, Viewpoint, totals};
-use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, Result, StoredEntry};
+use timeline::coverage::{CoverageState, CoverageTotals, Losses, Viewpoint, totals};
+use timeline::{TimelineContext, timeline};
 use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, UnixMicros};
 
 use super::{FetchRequestRecord, SegmentsToFetch};

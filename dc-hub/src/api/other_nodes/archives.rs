@@ -1,9 +1,8 @@
-//! Carries the questions of [`archive::others`] over the relay.
+//! Carries the questions of [`timeline::others`] over the relay.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::others::{self, ArchiveLink, OtherArchive, OtherArchives};
 use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, LedgerRecord};
 use bytes::Bytes;
@@ -12,6 +11,7 @@ use custody::keepers::losses_of;
 use decide::NodeId;
 use decide::moves::IndexState;
 use serve::WorkQueue;
+use timeline::others::{self, ArchiveLink, OtherArchive, OtherArchives};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::timeout;

@@ -23,7 +23,6 @@ mod tiles;
 use std::sync::Arc;
 
 use archive::ArchiveReader;
-use archive::others::OtherArchives;
 use archive::unfinished::UnfinishedSegments;
 use axum::extract::Request;
 use axum::middleware::Next;
@@ -39,6 +38,7 @@ use playback::feed::FeedItem;
 use playback::feed::live::FeedRequest;
 use playback::live::tile::{Subscription, TileMessage};
 use serve::{OtherNodes, RelayedApi};
+use timeline::others::OtherArchives;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use wire::SiteId;

@@ -3,12 +3,12 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use archive::coverage::{SpanKind, summary};
-use archive::retention::plan::DeletionRules;
-use archive::retention::{OwedLedgers, PruningRules};
-use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{LedgerUpdate, Pack};
+use retention::plan::DeletionRules;
+use retention::{OwedLedgers, PruningRules};
+use timeline::coverage::{SpanKind, summary};
+use timeline::{TimelineContext, timeline};
 use wire::clock::TrustedTime;
 use wire::permit::DeletionPermit;
 use wire::proto::GapCause;
@@ -42,7 +42,7 @@ async fn prune(node: &Store) -> u64 {
     let mut rules = DeletionRules { pruning, ..DeletionRules::default() };
     rules.policy.age_max = Some(Duration::from_secs(3600));
     let pruning = move |archive: &VaultArchive, _: &str| {
-        archive::retention::prune(archive, &rules, wire::clock::TrustedTime::assumed(wire::clock::wall()))
+        retention::prune(archive, &rules, wire::clock::TrustedTime::assumed(wire::clock::wall()))
     };
     node.in_archive(pruning).await.unwrap()
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::Context;
 use api::drills::{FrameComparison, RecordedSpans, Span};
-use archive::coverage::RecorderRun;
-use archive::timeline::runs::SiteRunIndex;
 use archive::{ArchiveReader, StoredEntry};
 use media::read::{picture_hash, segment_frames};
+use timeline::coverage::RecorderRun;
+use timeline::runs::SiteRunIndex;
 use wire::{LedgerId, OriginKind, SiteId, StreamId, UnixMicros};
 
 /// The longest gap between consecutive segments of one recorder: the duration of a frame or two.

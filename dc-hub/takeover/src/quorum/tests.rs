@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use archive::retention::Holds;
 use custody::holds::{counts, encode_metrics, enforce};
 use decide::control::ControlCommand;
 use hub_fixtures::log_of_one_node;
+use retention::Holds;
 use service::metrics::Metrics;
 use service::workers::Worker;
 

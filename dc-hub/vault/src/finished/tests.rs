@@ -1,7 +1,8 @@
 use archive::ArchiveChange;
+use archive::TombstoneDestination;
 use archive::fixtures::{ledger, segment, site};
-use archive::retention::plan::DeletionRules;
-use archive::retention::{OwedLedgers, PruningRules, TombstoneDestination, prune};
+use retention::plan::DeletionRules;
+use retention::{OwedLedgers, PruningRules, prune};
 use wire::session::hub::AssemblyResult;
 use wire::{OriginId, SegmentNumber};
 

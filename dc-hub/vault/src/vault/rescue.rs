@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use archive::retention::TombstoneDestination;
+use archive::TombstoneDestination;
 use archive::{ArchiveChange, ArchiveError, ArchiveReader};
 use media::proof::original_segment_name;
 use parking_lot::Mutex;

@@ -86,7 +86,7 @@ pub fn at_length<T: Send + 'static>(
     run(path, Wait::AtLength, call)
 }
 
-pub(crate) fn metadata(path: &Path) -> io::Result<Metadata> {
+pub fn metadata(path: &Path) -> io::Result<Metadata> {
     on_disk(path, |path| fs::metadata(path))
 }
 
@@ -101,7 +101,7 @@ pub(crate) fn exists(path: &Path) -> bool {
 }
 
 /// False also if the disk doesn't answer.
-pub(crate) fn is_dir(path: &Path) -> bool {
+pub fn is_dir(path: &Path) -> bool {
     metadata(path).is_ok_and(|found| found.is_dir())
 }
 

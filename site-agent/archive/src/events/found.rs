@@ -77,7 +77,7 @@ fn complete(known: &mut TypedEvent, mut other: TypedEvent) {
 
 /// One page from the answers of several archives to `search`, whose limit is one more than the page has. Also returns where
 /// the next page continues.
-pub(crate) fn merge_events(
+pub fn merge_events(
     search: &EventSearch,
     answers: impl IntoIterator<Item = TypedEvent>,
 ) -> (Vec<TypedEvent>, Option<EventPosition>) {

@@ -18,7 +18,7 @@ pub struct MarkSearch {
     pub with_amounts: bool,
 }
 
-pub(crate) fn join_marks(marks: &mut Vec<EventMark>, step: Duration) {
+pub fn join_marks(marks: &mut Vec<EventMark>, step: Duration) {
     marks.sort_by_key(|mark| mark.from_us);
     marks.dedup_by(|next, mark| {
         let is_close = next.from_us <= mark.to_us || next.from_us < mark.to_us + step;

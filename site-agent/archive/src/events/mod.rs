@@ -16,9 +16,9 @@ use api::events::EventRecord;
 use wire::{RangeSet, SiteId, StreamId};
 
 pub(crate) use fields::{FieldRanges, FieldRow};
-pub(crate) use found::{BestEvents, merge_events};
-pub use marks::MarkSearch;
-pub(crate) use marks::join_marks;
+pub(crate) use found::BestEvents;
+pub use found::merge_events;
+pub use marks::{MarkSearch, join_marks};
 pub(crate) use row::{EventRow, Place};
 pub(crate) use search::Matcher;
 pub use search::{EventOrder, EventPosition, EventSearch};

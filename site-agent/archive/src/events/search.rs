@@ -57,7 +57,7 @@ impl EventSearch {
     }
 
     /// Release d11159c3 ignores these members, and answers another question.
-    pub(crate) fn is_detailed(&self) -> bool {
+    pub fn is_detailed(&self) -> bool {
         self.visits || !self.conditions.is_empty()
     }
 }

@@ -1,6 +1,5 @@
-//! The settings of an archive: its disks, and how long footage is kept.
+//! The settings of an archive: its disks, and the defaults of its limits.
 
 pub mod compat;
 pub mod defaults;
 pub mod disks;
-pub mod storage_limits;

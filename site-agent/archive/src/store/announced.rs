@@ -23,7 +23,7 @@ impl VaultArchive {
 }
 
 impl ArchiveReader {
-    pub(crate) fn awaits_entries(&self, site: &SiteId, ledger: &LedgerId) -> bool {
+    pub fn awaits_entries(&self, site: &SiteId, ledger: &LedgerId) -> bool {
         let next = self.inner.announced.lock().get(site).and_then(|ledgers| ledgers.get(ledger).copied());
         next.is_some_and(|next| {
             self.ledger(ledger).is_some_and(|record| record.next() < next && record.quarantined.is_empty())

@@ -55,7 +55,7 @@ impl Counts {
 }
 
 impl ArchiveReader {
-    pub(crate) fn damage_counts(&self) -> DamageCounts {
+    pub fn damage_counts(&self) -> DamageCounts {
         let counts = &self.inner.damage;
         DamageCounts {
             wanted: self
@@ -85,10 +85,7 @@ impl ArchiveReader {
     }
 
     /// The next segment after `after` whose footage is here, in the order of ledgers and entries.
-    pub(crate) fn next_stored_segment(
-        &self,
-        after: Option<&(LedgerId, Seq)>,
-    ) -> Result<Option<SegmentEntry>> {
+    pub fn next_stored_segment(&self, after: Option<&(LedgerId, Seq)>) -> Result<Option<SegmentEntry>> {
         Ok(self.segments_after(after, 1, LedgerRecord::local)?.pop())
     }
 
@@ -147,7 +144,7 @@ impl ArchiveReader {
     }
 
     /// The stored progress of scrubbing.
-    pub(crate) fn saved_scrub_progress(&self) -> Result<Option<Vec<u8>>> {
+    pub fn saved_scrub_progress(&self) -> Result<Option<Vec<u8>>> {
         self.inner.index.saved_scrub_progress()
     }
 }
@@ -155,7 +152,7 @@ impl ArchiveReader {
 impl Archive {
     /// The number of changes waiting for the writer or a disk. While there are any, background tasks shouldn't use
     /// the disk.
-    pub(crate) fn pending_change_count(&self) -> usize {
+    pub fn pending_change_count(&self) -> usize {
         let unseen = self.writer.jobs().map_or(0, |jobs| jobs.max_capacity() - jobs.capacity());
         unseen + self.inner.lined_up.load(Ordering::Relaxed) as usize
     }

@@ -82,7 +82,7 @@ impl DoubtedFootage {
     }
 
     /// Whether somebody who asks for this range may mean it.
-    pub(crate) fn concerns(&self, (from, to): Period) -> bool {
+    pub fn concerns(&self, (from, to): Period) -> bool {
         let other = match self.true_time {
             TrueTime::Unknown { after, before } => Some((after.unwrap_or(before), before)),
             TrueTime::Unchecked { .. } | TrueTime::Measured { .. } => self.true_period(),
@@ -173,12 +173,12 @@ impl Dating {
         self.other_time(seqs, (UnixMicros(pack.start_us), UnixMicros(pack.end_us)))
     }
 
-    pub(crate) fn doubted(&self) -> &[DoubtedFootage] {
+    pub fn doubted(&self) -> &[DoubtedFootage] {
         &self.doubted
     }
 
     /// Whether it can change without a change of the ledger.
-    pub(crate) fn awaits_confirmation(&self) -> bool {
+    pub fn awaits_confirmation(&self) -> bool {
         self.doubted.iter().any(|one| matches!(one.true_time, TrueTime::Unchecked { .. }))
     }
 }

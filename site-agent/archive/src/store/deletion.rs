@@ -72,7 +72,7 @@ impl ArchiveReader {
     }
 
     /// Only those that `wanted` accepts.
-    pub(crate) fn stored_segments_with(
+    pub fn stored_segments_with(
         &self,
         ledger: &LedgerId,
         seqs: &RangeSet,
@@ -190,12 +190,7 @@ impl Archive {
 
     /// Deletes a file without an entry. If its entry arrived at the same moment, another copy of the
     /// footage is requested.
-    pub(crate) fn delete_unindexed(
-        &self,
-        path: &Path,
-        ledger: &LedgerId,
-        number: SegmentNumber,
-    ) -> Result<()> {
+    pub fn delete_unindexed(&self, path: &Path, ledger: &LedgerId, number: SegmentNumber) -> Result<()> {
         remove(path)?;
         match self.seq_of(ledger, number)? {
             Some(seq) if self.has_file(ledger, seq) => {
@@ -206,7 +201,7 @@ impl Archive {
     }
 
     /// A message about files that can't be deleted: their number and the first error.
-    pub(crate) fn undeletable_message(&self) -> Option<String> {
+    pub fn undeletable_message(&self) -> Option<String> {
         self.inner.undeletable.lock().shown()
     }
 

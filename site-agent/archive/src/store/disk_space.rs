@@ -6,7 +6,7 @@
 //! space last ([`SpaceReservation::Freeing`]). In case other programs fill the disk, there is the [`Ballast`].
 //! A disk may also have less room than it reports, which only its [`Refusals`] show.
 //!
-//! This module doesn't decide what is deleted; retention does (`crate::retention`).
+//! This module doesn't decide what is deleted; the crate `retention` does.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -129,7 +129,7 @@ impl DiskSpace {
         Ok(self.recent(0)?.free_bytes)
     }
 
-    pub(crate) fn total_bytes(&self) -> io::Result<u64> {
+    pub fn total_bytes(&self) -> io::Result<u64> {
         Ok(self.recent(0)?.total_bytes)
     }
 
@@ -202,12 +202,12 @@ impl DiskSpace {
         }
     }
 
-    pub(crate) fn refusals(&self) -> MutexGuard<'_, Refusals> {
+    pub fn refusals(&self) -> MutexGuard<'_, Refusals> {
         self.refusals.lock()
     }
 
     /// Whether it goes on refusing writes although it reports free space, and nothing more may be deleted for that.
-    pub(crate) fn is_hopeless(&self) -> bool {
+    pub fn is_hopeless(&self) -> bool {
         self.refusals().is_hopeless(wire::clock::now())
     }
 
@@ -290,7 +290,7 @@ impl DiskSpace {
     }
 
     /// Sets the message about what fills the disk and can't be deleted.
-    pub(crate) fn set_held_space_note(&self, full_of: Option<String>) {
+    pub fn set_held_space_note(&self, full_of: Option<String>) {
         self.state.lock().full_of = full_of;
     }
 
@@ -300,12 +300,12 @@ impl DiskSpace {
     }
 
     /// Called by retention when it starts.
-    pub(crate) fn serve(&self) {
+    pub fn serve(&self) {
         self.state.lock().served = true;
     }
 
     /// Waits until somebody needs space, or for `patience`. Returns `false` when retention has to stop.
-    pub(crate) fn wait(&self, patience: Duration) -> bool {
+    pub fn wait(&self, patience: Duration) -> bool {
         let mut state = self.state.lock();
         let idle = |state: &mut State| !state.wanted && !state.ending;
         self.changed.wait_while_for(&mut state, idle, patience);
@@ -314,7 +314,7 @@ impl DiskSpace {
     }
 
     /// Answers all waiting callers.
-    pub(crate) fn answer(&self, made: bool) {
+    pub fn answer(&self, made: bool) {
         let mut state = self.state.lock();
         (state.attempts, state.made) = (state.attempts + 1, made);
         state.at = Some(wire::clock::now());
@@ -322,12 +322,12 @@ impl DiskSpace {
     }
 
     /// Does retention have to stop?
-    pub(crate) fn is_stopping(&self) -> bool {
+    pub fn is_stopping(&self) -> bool {
         self.state.lock().ending
     }
 
     /// Stops retention. Waiting callers are answered with no.
-    pub(crate) fn end(&self) {
+    pub fn end(&self) {
         let mut state = self.state.lock();
         (state.ending, state.served) = (true, false);
         self.changed.notify_all();

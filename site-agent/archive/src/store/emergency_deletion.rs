@@ -41,14 +41,14 @@ pub struct EmergencyDeletion {
 
 impl EmergencyDeletion {
     /// The hub has it, or it is a partner's copy.
-    pub(crate) fn is_spare(&self) -> bool {
+    pub fn is_spare(&self) -> bool {
         self.acked || self.file.ledger.origin.kind() == OriginKind::Partner
     }
 }
 
 impl Archive {
     /// The files that were deleted to open this archive. The caller has to record this in a ledger.
-    pub(crate) fn take_emergency_deletions(&self) -> Vec<EmergencyDeletion> {
+    pub fn take_emergency_deletions(&self) -> Vec<EmergencyDeletion> {
         let mut freed = self.inner.emergency_deletions.lock();
         std::mem::take(&mut freed)
     }

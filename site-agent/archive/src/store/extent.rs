@@ -19,21 +19,21 @@ pub(super) const LENGTH_MAX: Duration = Duration::from_secs(24 * 3600);
 pub(super) const DETAIL_CHARS_MAX: usize = 512;
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Extent {
+pub struct Extent {
     /// Entries of other kinds may lie between the first and the last.
     #[prost(uint64, tag = "1")]
-    pub(crate) first_seq: u64,
+    pub first_seq: u64,
     #[prost(uint64, tag = "2")]
-    pub(crate) last_seq: u64,
+    pub last_seq: u64,
     #[prost(int64, tag = "3")]
     pub(crate) start_us: i64,
     #[prost(int64, tag = "4")]
     pub(crate) end_us: i64,
     #[prost(oneof = "ExtentKind", tags = "5, 6, 7")]
-    pub(crate) kind: Option<ExtentKind>,
+    pub kind: Option<ExtentKind>,
     /// It stands for entries that were pruned. An ordinary extent of them remains as long as any of its entries does.
     #[prost(bool, tag = "8")]
-    pub(crate) pruned: bool,
+    pub pruned: bool,
     /// Of pruned segments only: their number and size.
     #[prost(uint64, tag = "9")]
     pub(super) segments: u64,
@@ -41,12 +41,12 @@ pub(crate) struct Extent {
     pub(super) bytes: u64,
     /// Of segments that aren't pruned.
     #[prost(message, optional, boxed, tag = "65")]
-    pub(crate) other_device: Option<Box<proto::OtherDevice>>,
+    pub other_device: Option<Box<proto::OtherDevice>>,
 }
 
 /// What the entries say, without their times.
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub(crate) enum ExtentKind {
+pub enum ExtentKind {
     /// With the number of the first.
     #[prost(uint64, tag = "5")]
     Segments(u64),
@@ -88,7 +88,7 @@ impl Extent {
     }
 
     /// The pruned segments in a time, as if they were spread evenly. Rounded up.
-    pub(crate) fn amount_within(&self, from: UnixMicros, to: UnixMicros) -> Amount {
+    pub fn amount_within(&self, from: UnixMicros, to: UnixMicros) -> Amount {
         let (start, end) = (self.start(), self.end());
         let (part, whole) = (end.min(to).since(start.max(from)).as_micros(), end.since(start).as_micros());
         let share = |all: u64| match whole {
@@ -104,15 +104,15 @@ impl Extent {
         Self { start_us, end_us, segments, bytes, ..self.clone() }
     }
 
-    pub(crate) fn seqs(&self) -> std::ops::Range<u64> {
+    pub fn seqs(&self) -> std::ops::Range<u64> {
         self.first_seq..self.last_seq.saturating_add(1)
     }
 
-    pub(crate) fn start(&self) -> UnixMicros {
+    pub fn start(&self) -> UnixMicros {
         UnixMicros(self.start_us)
     }
 
-    pub(crate) fn end(&self) -> UnixMicros {
+    pub fn end(&self) -> UnixMicros {
         UnixMicros(self.end_us)
     }
 

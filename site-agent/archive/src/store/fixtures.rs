@@ -113,6 +113,40 @@ pub fn append_event(archive: &Archive, ledger: &LedgerId, record: &EventRecord) 
     append(archive, ledger, Kind::Event(record.to_entry()), None).unwrap();
 }
 
+/// Writes a segment, an event, a gap and a segment to `ledger(1)`.
+pub fn record_each_kind(archive: &Archive) {
+    record(archive, &ledger(1), 0);
+    append_event(archive, &ledger(1), &event(1, "motion", 1..2));
+    append(archive, &ledger(1), gap(5_000_000, 10_000_000), None).unwrap();
+    record(archive, &ledger(1), 1);
+}
+
+pub fn expire_first_segment(archive: &VaultArchive) {
+    let (at, seqs, cause) = (UnixMicros(1), (0..1).into(), GapCause::Expired);
+    archive
+        .submit_blocking(ArchiveChange::Free { ledger: ledger(1), at, of: ledger(1), seqs, cause })
+        .unwrap();
+    archive.delete_freed_files(usize::MAX).unwrap();
+}
+
+/// Copies all entries of `ledger(1)` to another vault, without their footage.
+pub fn send(from: &VaultArchive, to: &VaultArchive, receipts: Vec<proto::Receipt>) {
+    let entries = from.entries(&ledger(1), 0..u64::MAX).unwrap();
+    let change = VaultChange::Entries { site: site(), ledger: ledger(1), first: Seq(0), entries, receipts };
+    to.submit_blocking(change).unwrap();
+}
+
+/// The receipt of each entry of `ledger(1)`, or an empty one.
+pub fn receipts(archive: &VaultArchive) -> Vec<proto::Receipt> {
+    let seqs = 0..archive.ledger(&ledger(1)).unwrap().next;
+    seqs.map(|seq| archive.receipt(&ledger(1), Seq(seq)).unwrap().unwrap_or_default()).collect()
+}
+
+/// Checks the disks once, as the disk watcher does.
+pub fn check_disks(archive: &Archive) {
+    disks::watcher::DiskChecks::new(archive.clone(), disks::ArchiveOwner::Site(site())).run_once().unwrap();
+}
+
 /// Adds entries without checks, as early versions did.
 pub fn store_unchecked(dir: &Path, ledger: &LedgerId, entries: impl IntoIterator<Item = Entry>) {
     // Without its writer, which may be adding extents and would write its own record over this one.

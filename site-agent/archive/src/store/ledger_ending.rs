@@ -12,23 +12,23 @@ pub const STOPPED: &str = "recorder.stopped";
 pub const CAMERA_REMOVED: &str = "camera.removed";
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]
-pub(crate) struct LedgerEnding {
+pub struct LedgerEnding {
     /// The end of the last segment or gap.
     #[prost(int64, optional, tag = "1")]
-    pub(crate) last_us: Option<i64>,
+    pub last_us: Option<i64>,
     /// Did the recorder write any of these entries? Retention and the forecast also write to its ledgers.
     #[prost(bool, tag = "2")]
-    pub(crate) by_recorder: bool,
+    pub by_recorder: bool,
     /// When the recorder was stopped, if it has written nothing since.
     #[prost(int64, optional, tag = "3")]
-    pub(crate) stopped_us: Option<i64>,
+    pub stopped_us: Option<i64>,
     /// Whether the camera was removed from the configuration, and the recorder has written nothing since.
     #[prost(bool, tag = "4")]
-    pub(crate) removed: bool,
+    pub removed: bool,
 }
 
 impl LedgerEnding {
-    pub(crate) fn of(entry: &Entry) -> Self {
+    pub fn of(entry: &Entry) -> Self {
         match entry.kind() {
             Some(Kind::Segment(Segment { end_us, .. }) | Kind::Gap(Gap { end_us, .. })) => {
                 Self { last_us: Some(*end_us), by_recorder: true, ..Self::default() }
@@ -43,7 +43,7 @@ impl LedgerEnding {
         }
     }
 
-    pub(crate) fn followed_by(self, later: Self) -> Self {
+    pub fn followed_by(self, later: Self) -> Self {
         if later.last_us.is_some() {
             return later;
         }

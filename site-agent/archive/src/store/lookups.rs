@@ -29,7 +29,7 @@ impl ArchiveReader {
     }
 
     /// The number of the disk with a segment's file.
-    pub(crate) fn disk_number(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<DiskNumber> {
+    pub fn disk_number(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<DiskNumber> {
         self.inner.index.disk_of(ledger, number)
     }
 
@@ -71,7 +71,7 @@ impl ArchiveReader {
         taken
     }
 
-    pub(crate) fn any_ledger(&self, wanted: impl Fn(&LedgerRecord) -> bool) -> bool {
+    pub fn any_ledger(&self, wanted: impl Fn(&LedgerRecord) -> bool) -> bool {
         self.inner.ledgers.read().values().any(wanted)
     }
 

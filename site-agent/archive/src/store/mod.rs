@@ -38,7 +38,7 @@ mod error;
 mod eviction;
 #[cfg(test)]
 mod exit_tests;
-pub(crate) mod extent;
+pub mod extent;
 mod file_system;
 #[doc(hidden)]
 pub mod fixtures;
@@ -51,7 +51,7 @@ mod index_damage;
 #[cfg(test)]
 mod index_damage_tests;
 pub mod layout;
-pub(crate) mod ledger_ending;
+pub mod ledger_ending;
 mod long_entries;
 mod lookups;
 mod moved_segments;
@@ -69,7 +69,7 @@ mod rebuild;
 mod receipts;
 mod records;
 mod recover;
-pub(crate) mod refusals;
+pub mod refusals;
 #[cfg(test)]
 mod released_tests;
 mod rescue;
@@ -115,29 +115,28 @@ pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use emergency_deletion::{EmergencyDeletion, EmergencyDeletionFilter};
 pub use error::{ArchiveError, Result};
 pub use file_system::Inodes;
-pub(crate) use index::compaction::IndexSlice;
-pub(crate) use index::events::IndexedCamera;
+pub use index::compaction::IndexSlice;
+pub use index::events::IndexedCamera;
 pub use lookups::find_other_site_in;
 pub use object_store::{CacheLimits, PackReader};
 pub use open_segment::{OpenSegment, WrittenPart};
-pub(crate) use pruned_piece::Prunable;
+pub use pruned_piece::Prunable;
 pub use pruned_piece::{PRUNED_BYTES_MAX, PRUNED_ENTRIES_MAX, PrunedEntries};
 pub use pruned_spans::{PrunedContent, PrunedSpan};
 pub use pruning::NextEntries;
-pub use query::StoredEntry;
-pub(crate) use query::{in_ranges, span_of};
+pub use query::{StoredEntry, in_ranges, span_of};
 pub use receipts::ChainedEntry;
-pub(crate) use receipts::better_receipt;
-pub(crate) use records::PRUNED_RANGES_MAX;
+pub use receipts::better_receipt;
+pub use records::PRUNED_RANGES_MAX;
 pub use records::{FootageAtNode, InStore, LedgerRecord, LedgerSender, UNKNOWN_HOST};
 pub use recover::{PreviousRunLeftovers, RecoveredFile, recover, recover_standby_runs};
-pub(crate) use rescue::without_needless_copies;
+pub use rescue::without_needless_copies;
 pub use segment_reader::SegmentReader;
 pub use store_messages::{
     AppliedObject, AppliedSpan, AppliedSummary, LedgerUpdate, Listed, Pack, PackId, PackLoss, PackedSegment,
     SummaryChange,
 };
-pub(crate) use typed_events::ExpiredEventTimes;
+pub use typed_events::ExpiredEventTimes;
 pub use usage::{StoreTotals, Usage};
 
 use emergency_deletion::{OpenedIndex, open_index_with_room};

@@ -259,12 +259,12 @@ pub(super) struct PrunableEntry {
 }
 
 impl Prunable {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self { entries: Vec::new(), extent_bytes: 0 }
     }
 
     /// `head` is the one after the entry.
-    pub(crate) fn push(&mut self, seq: Seq, head: ChainHead, entry: &Entry) {
+    pub fn push(&mut self, seq: Seq, head: ChainHead, entry: &Entry) {
         let piece = Piece::of(seq, head, entry);
         self.extent_bytes += piece.extents.iter().map(|extent| extent.encoded_len() + 4).sum::<usize>();
         let number = entry.segment().map(|segment| SegmentNumber(segment.number));
@@ -273,16 +273,16 @@ impl Prunable {
     }
 
     /// With more, its piece might exceed [`PRUNED_BYTES_MAX`].
-    pub(crate) fn is_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.extent_bytes >= PRUNED_BYTES_MAX / 2
     }
 
-    pub(crate) fn seqs(&self) -> Range<u64> {
+    pub fn seqs(&self) -> Range<u64> {
         let ends = self.entries.first().zip(self.entries.last());
         ends.map_or(0..0, |(first, last)| first.piece.first..last.piece.next)
     }
 
-    pub(crate) fn numbers(&self) -> impl Iterator<Item = SegmentNumber> + '_ {
+    pub fn numbers(&self) -> impl Iterator<Item = SegmentNumber> + '_ {
         self.entries.iter().filter_map(|entry| entry.number)
     }
 }

@@ -25,7 +25,7 @@ pub enum PrunedContent {
 impl ArchiveReader {
     /// The deletions of a stream's footage in `time` whose tombstones may be pruned, and the ledgers that had those. A
     /// tombstone can go long before the entries that it is about.
-    pub(crate) fn pruned_deletions(
+    pub fn pruned_deletions(
         &self,
         site: &SiteId,
         stream: &StreamId,

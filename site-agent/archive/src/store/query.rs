@@ -108,7 +108,7 @@ impl ArchiveReader {
     }
 
     /// Complete only for ledgers that [have extents](super::LedgerRecord::has_extents).
-    pub(crate) fn extents(
+    pub fn extents(
         &self,
         stream: (&SiteId, &StreamId),
         range: (UnixMicros, UnixMicros),
@@ -117,7 +117,7 @@ impl ArchiveReader {
     }
 
     /// One extent for each remaining entry, which is slow but works for any ledger.
-    pub(crate) fn entries_as_extents(
+    pub fn entries_as_extents(
         &self,
         stream: (&SiteId, &StreamId),
         range: (UnixMicros, UnixMicros),
@@ -132,12 +132,12 @@ impl ArchiveReader {
 }
 
 /// The ranges must be in order, as in a ledger's record.
-pub(crate) fn in_ranges(ranges: &[wire::proto::Range], seq: Seq) -> bool {
+pub fn in_ranges(ranges: &[wire::proto::Range], seq: Seq) -> bool {
     ranges.get(ranges.partition_point(|range| range.end <= seq.0)).is_some_and(|range| range.start <= seq.0)
 }
 
 /// The time that an entry covers, if it belongs on the timeline.
-pub(crate) fn span_of(entry: &Entry) -> Option<(UnixMicros, UnixMicros)> {
+pub fn span_of(entry: &Entry) -> Option<(UnixMicros, UnixMicros)> {
     let (start, end) = match entry.kind()? {
         Kind::Segment(segment) => (segment.start_us, segment.end_us),
         Kind::Gap(gap) => (gap.start_us, gap.end_us),

@@ -24,7 +24,7 @@ pub struct ChainedEntry {
 
 /// The earlier one, or `known` if they are equal. But the writer's own gives way to any other, since it is worth nothing once
 /// the writer is revoked.
-pub(crate) fn better_receipt(
+pub fn better_receipt(
     entry: &Entry,
     known: Option<proto::Receipt>,
     other: Option<proto::Receipt>,
@@ -52,7 +52,7 @@ impl ArchiveReader {
     }
 
     /// The first `most` signed gaps and deletions that overlap with the range.
-    pub(crate) fn signed_gaps(
+    pub fn signed_gaps(
         &self,
         stream: (&SiteId, &StreamId),
         range: (UnixMicros, UnixMicros),

@@ -88,7 +88,7 @@ pub struct InStore {
 }
 
 /// Pruning begins no further range in a ledger that has this many, since its record is written with every change.
-pub(crate) const PRUNED_RANGES_MAX: usize = 256;
+pub const PRUNED_RANGES_MAX: usize = 256;
 
 /// The state of a ledger at some time. Once that is long enough ago, what was gone by then may be pruned.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -266,7 +266,7 @@ impl LedgerRecord {
     }
 
     /// Do extents describe all of its entries?
-    pub(crate) fn has_extents(&self) -> bool {
+    pub fn has_extents(&self) -> bool {
         self.extents.next_seq == self.next
     }
 
@@ -332,12 +332,12 @@ impl LedgerRecord {
         self.pruned_ranges.iter().any(|range| (range.start..range.end).contains(&seq.0))
     }
 
-    pub(crate) fn is_wholly_pruned(&self) -> bool {
+    pub fn is_wholly_pruned(&self) -> bool {
         matches!(self.pruned_ranges.as_slice(), [all] if all.start == 0 && all.end == self.next)
     }
 
     /// The vault has had all entries before this seq, if not their footage: it takes entries in order.
-    pub(crate) fn acked_end(&self) -> u64 {
+    pub fn acked_end(&self) -> u64 {
         let earlier = self.pruning_mark.as_ref().map_or(0, |mark| mark.acked_end);
         self.acked_ranges.last().map_or(0, |range| range.end).max(earlier)
     }

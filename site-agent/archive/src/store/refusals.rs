@@ -21,7 +21,7 @@ const AVOIDED_FOR: Duration = Duration::from_secs(60);
 const REMEMBERED_FOR: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Refusals {
+pub struct Refusals {
     /// When the disk last refused a write.
     latest: Option<Instant>,
     /// Whether retention has yet to answer that refusal.
@@ -36,13 +36,13 @@ pub(crate) struct Refusals {
 
 /// The sizes that decide how much is deleted for a refusal.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct DiskSizes {
+pub struct DiskSizes {
     /// One segment of each stream. A disk can exceed its limit by this much, since files that are open go on growing.
-    pub(crate) round: u64,
+    pub round: u64,
     /// All footage on the disk.
-    pub(crate) stored: u64,
+    pub stored: u64,
     /// What the configuration wants to stay free.
-    pub(crate) free_low: u64,
+    pub free_low: u64,
 }
 
 /// The bytes that are still to be deleted for a refusal.
@@ -54,7 +54,7 @@ pub struct RoomWanted {
 }
 
 impl Refusals {
-    pub(crate) fn note_refusal(&mut self, now: Instant) {
+    pub fn note_refusal(&mut self, now: Instant) {
         if !self.is_pending {
             self.deleted = 0;
         }
@@ -69,7 +69,7 @@ impl Refusals {
     }
 
     /// Returns `None` if no refusal waits for an answer.
-    pub(crate) fn wanted(&self, sizes: DiskSizes) -> Option<RoomWanted> {
+    pub fn wanted(&self, sizes: DiskSizes) -> Option<RoomWanted> {
         let portion = (sizes.stored / PORTION_PART).min(sizes.free_low).max(sizes.round);
         let permitted = portion.saturating_mul(PORTIONS_MAX).saturating_sub(self.debt);
         let left_of = |bytes: u64| bytes.saturating_sub(self.deleted).min(permitted);
@@ -77,14 +77,14 @@ impl Refusals {
     }
 
     /// Notes what a step of retention has deleted for the pending refusal. The answer ends with a step that deletes nothing.
-    pub(crate) fn note_step(&mut self, deleted: u64) {
+    pub fn note_step(&mut self, deleted: u64) {
         self.deleted += deleted;
         self.debt += deleted;
         self.is_pending = deleted > 0;
         self.unanswered = self.unanswered.or(self.latest).filter(|_| self.deleted == 0);
     }
 
-    pub(crate) fn is_pending(&self) -> bool {
+    pub fn is_pending(&self) -> bool {
         self.is_pending
     }
 

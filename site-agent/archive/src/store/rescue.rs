@@ -185,7 +185,7 @@ fn is_copy_of(copy: &StoredEntry, original: &StoredEntry) -> bool {
 }
 
 /// Leaves out rescued segments whose original is here. The object store keeps both, and only the original has the whole proof.
-pub(crate) fn without_needless_copies(mut entries: Vec<StoredEntry>) -> Vec<StoredEntry> {
+pub fn without_needless_copies(mut entries: Vec<StoredEntry>) -> Vec<StoredEntry> {
     if !entries.iter().any(|one| is_rescued(&one.entry)) {
         return entries;
     }

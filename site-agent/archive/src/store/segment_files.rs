@@ -110,7 +110,7 @@ pub(crate) fn first_fragment(path: &Path) -> Option<FragmentBox> {
 }
 
 /// The end of a file's last complete fragment. Of a plain file, only the metadata is read.
-pub(crate) fn end_of(path: &Path) -> Option<UnixMicros> {
+pub fn end_of(path: &Path) -> Option<UnixMicros> {
     let file = DiskFile::open(path).ok()?;
     if let Some(encrypted) = EncryptedSegment::read(&file).ok()? {
         return (1..encrypted.parts())

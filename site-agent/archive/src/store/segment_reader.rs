@@ -108,7 +108,7 @@ impl SegmentReader {
         Self { source, part_lengths: part_lengths(segment).collect(), bytes: segment.bytes }
     }
 
-    pub(crate) fn of_other_archive(
+    pub fn of_other_archive(
         segment: &proto::Segment,
         read: impl Fn(u64, u64) -> Result<Bytes> + Send + Sync + 'static,
     ) -> Self {

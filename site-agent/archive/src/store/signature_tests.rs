@@ -1,24 +1,18 @@
 //! Signatures and receipts, with real keys.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use tempfile::TempDir;
+use wire::proto;
 use wire::proto::entry::Kind;
-use wire::proto::{self, GapCause};
 use wire::signing::testing::{Installation, Machine};
 use wire::signing::{EntryPlace, Signer, verify_entry, verify_receipt};
 use wire::transport::CertificateSubject;
 use wire::{Seq, UnixMicros};
 
-use super::fixtures::{append, append_event, event, gap, ledger, open_ledger, record, site};
+use super::fixtures::{
+    append, expire_first_segment, ledger, open_ledger, receipts, record, record_each_kind, send, site,
+};
 use super::{ArchiveChange, RestoredLedger, VaultArchive, VaultChange};
-use crate::others::{ArchiveLink, OtherArchive, OtherArchives, answer};
-use crate::retention::plan::DeletionRules;
-use crate::retention::{OwedLedgers, PruningRules, prune};
-use crate::unfinished::NoUnfinishedSegments;
-
-const ALWAYS: (UnixMicros, UnixMicros) = (UnixMicros(0), UnixMicros(100_000_000));
 
 fn archive_of(signer: &Signer) -> (VaultArchive, TempDir) {
     let dir = tempfile::tempdir().unwrap();
@@ -28,33 +22,10 @@ fn archive_of(signer: &Signer) -> (VaultArchive, TempDir) {
     (archive, dir)
 }
 
-/// A segment, an event, a gap and a segment.
 fn recording_of(machine: &Machine) -> (VaultArchive, TempDir) {
     let (archive, dir) = archive_of(&machine.signer);
-    record(&archive, &ledger(1), 0);
-    append_event(&archive, &ledger(1), &event(1, "motion", 1..2));
-    append(&archive, &ledger(1), gap(5_000_000, 10_000_000), None).unwrap();
-    record(&archive, &ledger(1), 1);
+    record_each_kind(&archive);
     (archive, dir)
-}
-
-fn expire_first_segment(archive: &VaultArchive) {
-    let (at, seqs, cause) = (UnixMicros(1), (0..1).into(), GapCause::Expired);
-    archive
-        .submit_blocking(ArchiveChange::Free { ledger: ledger(1), at, of: ledger(1), seqs, cause })
-        .unwrap();
-    archive.delete_freed_files(usize::MAX).unwrap();
-}
-
-fn send(from: &VaultArchive, to: &VaultArchive, receipts: Vec<proto::Receipt>) {
-    let entries = from.entries(&ledger(1), 0..u64::MAX).unwrap();
-    let change = VaultChange::Entries { site: site(), ledger: ledger(1), first: Seq(0), entries, receipts };
-    to.submit_blocking(change).unwrap();
-}
-
-fn receipts(archive: &VaultArchive) -> Vec<proto::Receipt> {
-    let seqs = 0..archive.ledger(&ledger(1)).unwrap().next;
-    seqs.map(|seq| archive.receipt(&ledger(1), Seq(seq)).unwrap().unwrap_or_default()).collect()
 }
 
 /// Who has signed an entry, and who its receipt.
@@ -220,69 +191,6 @@ fn a_hub_takes_back_only_receipts_that_a_trusted_node_has_signed_for_these_entri
     assert_eq!(genuine(original.clone()), [&none[..2], &original[2..]].concat());
     vault.signer().set_revocations(node.revocation());
     assert_eq!(genuine(original), none);
-}
-
-#[test]
-fn a_receipt_is_pruned_with_its_entry_and_others_survive_a_restart() {
-    let (archive, dir) = recording_of(&Installation::new().node("hub-1"));
-    expire_first_segment(&archive);
-    let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
-    prune(
-        &archive,
-        &DeletionRules { pruning, ..DeletionRules::default() },
-        wire::clock::TrustedTime::assumed(wire::clock::wall()),
-    )
-    .unwrap();
-    drop(archive);
-    let archive = VaultArchive::open(dir.path()).unwrap();
-    assert!(archive.ledger(&ledger(1)).unwrap().is_pruned(Seq(0)));
-    assert_eq!(archive.receipt(&ledger(1), Seq(0)).unwrap(), None);
-    assert_eq!(signers(&archive, 3), (hub("hub-1"), hub("hub-1")));
-}
-
-struct Direct {
-    archive: VaultArchive,
-    /// An earlier release passes over members that it doesn't know.
-    is_earlier: bool,
-}
-
-impl ArchiveLink for Direct {
-    fn ask(&self, question: &[u8]) -> Result<Bytes, String> {
-        let mut question = String::from_utf8_lossy(question).into_owned();
-        if self.is_earlier {
-            question = question.replace(r#","gaps":true"#, "");
-        }
-        answer(&self.archive, &NoUnfinishedSegments, question.as_bytes()).map_err(|error| error.to_string())
-    }
-}
-
-#[test]
-fn an_export_gets_receipts_and_signed_gaps_from_other_nodes() {
-    let installation = Installation::new();
-    let (former, _former_dir) = recording_of(&installation.node("hub-1"));
-    expire_first_segment(&former);
-    let others = |is_earlier| {
-        let link = Box::new(Direct { archive: former.clone(), is_earlier });
-        OtherArchives::new(
-            &site(),
-            [OtherArchive { node: "hub-1".into(), period: ALWAYS, uploads_stalled: None, link }],
-        )
-    };
-    let (own, _dir) = archive_of(&Signer::default());
-    let gaps =
-        |others: &OtherArchives| others.gap_entries(&own, (&site(), &ledger(1).stream), ALWAYS).unwrap();
-    let earlier = others(true);
-    assert_eq!(gaps(&earlier), []);
-    let entry = former.entry(&ledger(1), Seq(3)).unwrap().unwrap();
-    let expected = receipts(&former);
-    assert_eq!(earlier.receipt(&own, &ledger(1), Seq(3), &entry).unwrap().as_ref(), Some(&expected[3]));
-
-    let found = gaps(&others(false));
-    assert_eq!(found.iter().map(|gap| gap.seq.0).collect::<Vec<_>>(), [4, 2], "the deletion comes first");
-    assert_eq!(found[1].receipt.as_ref(), Some(&expected[2]));
-    assert_eq!(Some(found[1].head_before), former.head_before(&ledger(1), Seq(2)).unwrap());
-    send(&former, &own, Vec::new());
-    assert_eq!(gaps(&others(false)), found, "each once, with its receipt");
 }
 
 #[test]

@@ -38,7 +38,7 @@ impl ArchiveReader {
     }
 
     /// The same for one stream. It doesn't look up the records of the others.
-    pub(crate) fn map_stream_ledgers<T>(
+    pub fn map_stream_ledgers<T>(
         &self,
         (site, stream): (&SiteId, &StreamId),
         take: impl Fn(&LedgerId, &LedgerRecord) -> Option<T>,

@@ -66,10 +66,10 @@ mod tests {
     use std::time::Duration;
 
     use archive::fixtures::{ledger, open_ledger, record, site};
-    use archive::retention::plan::DeletionRules;
-    use archive::retention::{OwedLedgers, PruningRules, prune};
     use archive::unfinished::NoUnfinishedSegments;
     use archive::{Archive, ArchiveChange};
+    use retention::plan::DeletionRules;
+    use retention::{OwedLedgers, PruningRules, prune};
     use wire::proto::GapCause;
 
     use super::*;

@@ -4,9 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use access::Sight;
-use archive::coverage::{RecordingCompleteness, RecordingOverlap, Span, SpanKind};
-use archive::others::OtherArchives;
-use archive::timeline::Timeline;
 use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
 use archive::{ArchiveError, ArchiveReader};
 use bytes::Bytes;
@@ -15,6 +12,9 @@ use media::proof::{
 };
 use media::read::Header;
 use media::{AudioTrack, VideoCodec};
+use timeline::Timeline;
+use timeline::coverage::{RecordingCompleteness, RecordingOverlap, Span, SpanKind};
+use timeline::others::OtherArchives;
 use wire::proto::{GapCause, Segment};
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 

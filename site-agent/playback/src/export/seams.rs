@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use archive::coverage::{SEAM_OVERLAP, Span, SpanKind};
-use archive::timeline::Timeline;
 use media::proof::MIN_DURATION;
+use timeline::Timeline;
+use timeline::coverage::{SEAM_OVERLAP, Span, SpanKind};
 use wire::{OriginKind, UnixMicros};
 
 /// Limits what a card's entry can claim.

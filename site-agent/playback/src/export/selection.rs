@@ -1,8 +1,8 @@
 //! The recorders of a range, and the footage of the chosen ones.
 
-use archive::coverage::{RecordedSegment, Span};
-use archive::timeline::{RunFootage, Timeline};
 use media::proof::{DeclaredRecorder, RecorderKind};
+use timeline::coverage::{RecordedSegment, Span};
+use timeline::{RunFootage, Timeline};
 use wire::signing::{EntryPlace, verify_entry};
 use wire::transport::CertificateSubject;
 use wire::{OriginKind, UnixMicros};

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use archive::coverage::{Span, SpanKind};
-use archive::timeline::Timeline;
+use timeline::Timeline;
+use timeline::coverage::{Span, SpanKind};
 use wire::UnixMicros;
 
 use crate::footage::StreamFootage;

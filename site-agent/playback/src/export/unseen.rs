@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use archive::coverage::{Span, SpanKind};
-use archive::timeline::Timeline;
 use media::VIDEO_TIMESCALE;
+use timeline::Timeline;
+use timeline::coverage::{Span, SpanKind};
 use wire::UnixMicros;
 use wire::proto::Segment;
 
@@ -79,10 +79,10 @@ fn interval(footage: &StreamFootage<'_>, span: &Span) -> Duration {
 #[cfg(test)]
 mod tests {
     use archive::fixtures::{ledger, site};
-    use archive::others::{ArchiveLink, OtherArchive, OtherArchives};
     use archive::unfinished::{NoUnfinishedSegments, UnfinishedSegments, UnfinishedSpan};
     use archive::{Archive, ArchiveError};
     use media::proof::verify_export;
+    use timeline::others::{ArchiveLink, OtherArchive, OtherArchives};
     use wire::{LedgerId, OriginKind, SegmentNumber, SiteId, StreamId};
 
     use super::*;

@@ -3,7 +3,6 @@
 use std::ops::Deref;
 
 use api::footage::VideoTime;
-use archive::coverage::{RecordingOverlap, cause_name};
 use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveError, ArchiveReader, ChainedEntry, SegmentReader};
 use bytes::Bytes;
@@ -14,6 +13,7 @@ use media::proof::{
 };
 use media::read::{Header, parse_fragment};
 use prost::Message;
+use timeline::coverage::{RecordingOverlap, cause_name};
 use wire::UnixMicros;
 use wire::chain::ChainHead;
 use wire::entry::Entry;

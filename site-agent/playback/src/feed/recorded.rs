@@ -8,12 +8,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use archive::ArchiveError;
-use archive::coverage::{CoverageState, ENTRY_DELAY_MAX, GapCause, SummarySpan};
-use archive::others::OwnStream;
-use archive::timeline::TimelineContext;
-use archive::timeline::runs::SiteRunIndex;
 use media::proof::MIN_DURATION;
 use media::remux::truncate;
+use timeline::TimelineContext;
+use timeline::coverage::{CoverageState, ENTRY_DELAY_MAX, GapCause, SummarySpan};
+use timeline::others::OwnStream;
+use timeline::runs::SiteRunIndex;
 use wire::UnixMicros;
 
 use super::FeedItem;

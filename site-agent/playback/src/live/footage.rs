@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use api::live::Recorder;
 use archive::ArchiveReader;
-use archive::coverage::ENTRY_DELAY_MAX;
 use archive::live::LiveSegments;
 use archive::previews::PreviewSubscription;
+use timeline::coverage::ENTRY_DELAY_MAX;
 use wire::{LedgerId, OriginKind, SiteId, StreamId, UnixMicros};
 
 pub struct LiveFootage {

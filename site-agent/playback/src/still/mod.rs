@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use access::Sight;
 use archive::ArchiveError;
-use archive::timeline::MisdatedFootage;
+use timeline::MisdatedFootage;
 use wire::UnixMicros;
 
 use crate::error::PlaybackError;

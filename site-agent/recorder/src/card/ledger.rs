@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::coverage::{GapCause, Viewpoint};
-use archive::timeline::runs::SiteRunIndex;
-use archive::timeline::{TimelineContext, overview};
 use archive::unfinished::{LiveUnfinishedSegments, NoUnfinishedSegments, UnfinishedSegments};
 use archive::{ArchiveChange, ArchiveError, StoredEntry};
 use media::read::{Header, parse_fragment, picture_hash};
 use media::{
     ArrivalTime, AudioFrame, Segmenter, SegmenterConfig, SegmenterOutput, VIDEO_TIMESCALE, VideoFrame,
 };
+use timeline::coverage::{GapCause, Viewpoint};
+use timeline::runs::SiteRunIndex;
+use timeline::{TimelineContext, overview};
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginKind, SegmentNumber, StreamId, UnixMicros, clock, proto};
 

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use archive::coverage::{CoverageState, GapCause};
+use timeline::coverage::{CoverageState, GapCause};
 use wire::UnixMicros;
 
 pub(super) type Period = Range<UnixMicros>;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use archive::retention::plan::RetentionPolicy;
+use retention::plan::RetentionPolicy;
 
 use super::Schedule;
 use crate::onvif::OnvifClient;

@@ -4,11 +4,10 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use archive::retention::plan::RetentionPolicy;
-use archive::settings::storage_limits;
 use input::hours::WrittenHours;
 use input::url::has_password_parameter;
 use input::{Noted, secret};
+use retention::plan::RetentionPolicy;
 use serde::Deserialize;
 use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Flag, Integer, Number, Secret, Text};
@@ -199,8 +198,12 @@ fn camera(
         let at = format!("{path}.onvif");
         check.noted(&at, &url.0, |url| onvif_url(url, &streams)).map(|url| Arc::new(OnvifClient::new(url)))
     });
-    let keep =
-        storage_limits::retention_policy(path, (section.keep_days_max, section.keep_gb_max), keep, check);
+    let keep = retention::settings::retention_policy(
+        path,
+        (section.keep_days_max, section.keep_gb_max),
+        keep,
+        check,
+    );
     let id = id?;
     let name = section.name.map_or_else(|| id.clone(), |name| name.0);
     let priority = u8::try_from(priority).unwrap_or(u8::MAX);

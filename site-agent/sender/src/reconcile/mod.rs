@@ -18,8 +18,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{Backlog, LossReason, RestoreProgress, Storage, UnsentFootage, UnstoredFootage};
-use archive::retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use archive::{ArchiveReader, LedgerRecord, Result};
+use retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use wire::session::site::OwedEntries;
 use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, SiteId, StreamId, StreamPolicies, UnixMicros};
 

@@ -3,7 +3,7 @@
 //! The forecast assumes that cameras keep recording at the rate of the waiting segments and have precedence, that the link
 //! keeps its last measured capacity, and that limits and windows apply as configured. A link that is cut is taken to stay so.
 //! Space is freed as in
-//! [`archive::retention::plan`]: acknowledged segments before others, oldest first.
+//! [`retention::plan`]: acknowledged segments before others, oldest first.
 //!
 //! Segments are sent in this order: first those under a hold, then by priority, then those that are deleted first and can still
 //! arrive in time. The others are sent only when nothing else is waiting.

@@ -5,9 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use api::status::RestoreProgress;
-use archive::coverage::SEAM_OVERLAP;
-use archive::retention::{plan::CameraKey, record_as_lost};
+use archive::record_as_lost;
 use archive::{ArchiveChange, ArchiveReader, SegmentEntry};
+use retention::plan::CameraKey;
+use timeline::coverage::SEAM_OVERLAP;
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use wire::proto::GapCause;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use archive::retention::plan::RetentionPolicy;
+use retention::plan::RetentionPolicy;
 use wire::UnixMicros;
 
 /// A missing segment, and the state of the archive.

@@ -6,7 +6,6 @@ use api::footage::Job;
 use api::status::Status;
 use archive::Archive;
 use archive::live::LiveSegments;
-use archive::scrub;
 use archive::unfinished::UnfinishedSegments;
 use audit::AuditLog;
 use axum::extract::State;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::others::OtherArchives;
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
@@ -11,6 +10,7 @@ use futures::future::BoxFuture;
 use playback::feed::FeedItem;
 use playback::feed::live::FeedRequest;
 use playback::live::tile::{Subscription, TileMessage};
+use timeline::others::OtherArchives;
 use tokio::sync::mpsc;
 use tokio::time::{Interval, MissedTickBehavior};
 use wire::SiteId;

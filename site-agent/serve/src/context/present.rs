@@ -2,12 +2,12 @@
 
 use access::Sight;
 use archive::Result;
-use archive::coverage::Viewpoint;
-use archive::others::{OtherArchives, OwnStream};
-use archive::timeline::runs::SiteRunIndex;
-use archive::timeline::{Overview, Timeline, TimelineContext};
 use playback::StreamFootage;
 use playback::live::LiveFootage;
+use timeline::coverage::Viewpoint;
+use timeline::others::{OtherArchives, OwnStream};
+use timeline::runs::SiteRunIndex;
+use timeline::{Overview, Timeline, TimelineContext};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::context::app::{ApiState, DaemonRole};

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api::footage::StandInPeriod;
-use archive::coverage::{CoverageState, SummarySpan};
 use playback::StreamFootage;
 use playback::export::{ExportError, RecorderChoice, Selection};
 use playback::still::require_footage;
+use timeline::coverage::{CoverageState, SummarySpan};
 use wire::{RangeSet, SiteId, StreamId, UnixMicros};
 
 use crate::context::app::ApiState;

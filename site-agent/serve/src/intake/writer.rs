@@ -9,7 +9,7 @@ use api::events::{
     EventId, EventRecord, EventSource, ImportedEvents, PostedEvent, RECORD_SECONDS_MAX, RefusedEvent,
     TypedEvent,
 };
-use archive::retention::TombstoneDestination;
+use archive::TombstoneDestination;
 use archive::{Archive, ArchiveChange, ArchiveError};
 use jiff::tz::TimeZone;
 use parking_lot::Mutex;

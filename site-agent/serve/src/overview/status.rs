@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use api::status::{AgentStatus, ArchiveStatus, Problem, ProblemList, Status, Uplink};
-use archive::{ArchiveReader, retention, scrub};
+use archive::ArchiveReader;
 use axum::Extension;
 use axum::extract::{Query, State};
 use axum::http::header;

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use access::{Caller, Right};
 use api::footage::{Bar, BarSpan, BarState, Bars, FootageSource, Period, SourcePeriod, StandInPeriod};
-use archive::coverage::CoverageState;
-use archive::timeline::Overview;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::Deserialize;
+use timeline::Overview;
+use timeline::coverage::CoverageState;
 use utoipa::IntoParams;
 use wire::{SiteId, StreamId};
 
@@ -151,8 +151,8 @@ fn add_time_errors(
 
 /// The spans to draw, in order and without overlaps.
 pub(crate) fn spans(Overview { spans, standby, .. }: Overview, resolution: Duration) -> Vec<BarSpan> {
-    let state = |stretch: &archive::coverage::SummarySpan| {
-        use archive::coverage::GapCause::{Expired, NotScheduled};
+    let state = |stretch: &timeline::coverage::SummarySpan| {
+        use timeline::coverage::GapCause::{Expired, NotScheduled};
         Some(match (stretch.state, stretch.cause) {
             (CoverageState::Recorded | CoverageState::Tail | CoverageState::Future, _) => return None,
             (CoverageState::Arriving | CoverageState::Restoring, _) => BarState::Arriving,

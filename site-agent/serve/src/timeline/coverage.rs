@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use api::footage::{ClockPeriod, ClockState, ConflictingPeriod, Coverage, CoverageSpan, Period};
 use archive::DoubtedFootage;
-use archive::coverage::{RecordingOverlap, Span, SpanKind, SummarySpan, cause_name, summary, totals};
-use archive::timeline::Timeline;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use media::proof::ClockFinding;
 use serde::Deserialize;
+use timeline::Timeline;
+use timeline::coverage::{RecordingOverlap, Span, SpanKind, SummarySpan, cause_name, summary, totals};
 use utoipa::IntoParams;
 use wire::UnixMicros;
 

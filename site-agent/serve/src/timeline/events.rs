@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use access::Caller;
 use api::footage::{Body, Event, Events, Period, rfc3339};
-use archive::others::EventQuery;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
+use timeline::others::EventQuery;
 use utoipa::IntoParams;
 use wire::entry::Entry;
 use wire::proto::entry::Kind as EntryKind;

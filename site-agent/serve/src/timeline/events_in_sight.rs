@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use access::{Caller, Right, Sight};
 use api::events::{CameraMarks, TypedEvent, kinds};
-use archive::others::{self, FoundPage, OtherArchives};
 use archive::{ArchiveReader, EventOrder, EventPosition, EventSearch};
+use timeline::others::{self, FoundPage, OtherArchives};
 use wire::{SiteId, UnixMicros};
 
 use crate::context::app::ApiState;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use api::footage::{FootageSource, SourcePeriod};
-use archive::coverage::{CoverageState, SummarySpan};
-use archive::timeline::Timeline;
+use timeline::Timeline;
+use timeline::coverage::{CoverageState, SummarySpan};
 use wire::{OriginKind, UnixMicros};
 
 pub(crate) fn source_of(kind: OriginKind) -> Option<FootageSource> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use archive::timeline::Overview;
+use timeline::Overview;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::context::app::{ApiState, blocking};

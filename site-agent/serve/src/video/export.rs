@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use access::{Caller, Right};
 use api::status::human;
-use archive::coverage::totals;
 use axum::Extension;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
@@ -13,6 +12,7 @@ use media::proof::rfc3339;
 use playback::StreamFootage;
 use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, RecorderChoice, Selection};
 use serde::Deserialize;
+use timeline::coverage::totals;
 use utoipa::IntoParams;
 use wire::UnixMicros;
 

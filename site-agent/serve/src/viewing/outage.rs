@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::coverage::cause_name;
-use archive::timeline::recorded_periods;
 use playback::live::tile::{Outage, Outages, Subscription};
+use timeline::coverage::cause_name;
+use timeline::recorded_periods;
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
 use crate::context::app::{ApiState, DaemonRole, blocking};

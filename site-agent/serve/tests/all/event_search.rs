@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use api::events::{Area, EventMark, EventRecord, EventSource};
 use archive::fixtures::event;
-use archive::others::{ArchiveLink, OtherArchive, OtherArchives, answer, search_events};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{Archive, EventSearch, MarkSearch};
 use bytes::Bytes;
 use serde_json::{Value, json};
+use timeline::others::{ArchiveLink, OtherArchive, OtherArchives, answer, search_events};
 use wire::proto::entry::Kind;
 use wire::{SiteId, UnixMicros};
 

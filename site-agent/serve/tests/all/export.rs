@@ -1,10 +1,10 @@
 use std::io::Cursor;
 
 use archive::Archive;
-use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::{LiveUnfinishedSegments, NoUnfinishedSegments};
 use playback::StreamFootage;
 use playback::export::{Export, ExportError, ExportPlan, ExportSummary, export_range};
+use timeline::{TimelineContext, timeline};
 use wire::SegmentNumber;
 
 use crate::clip::{count_frames, h264, h265};

@@ -4,15 +4,15 @@ use std::io::Cursor;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use archive::others::{ArchiveLink, EventQuery, OtherArchive, OtherArchives, OwnStream, answer};
-use archive::timeline::TimelineContext;
-use archive::timeline::runs::SiteRunIndex;
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{Archive, ArchiveError};
 use bytes::Bytes;
 use playback::export::{ExportError, export_range};
 use playback::hls::{GrowingPlaylists, Player, StoredSegment, playlist};
 use playback::{PlaybackError, StreamFootage};
+use timeline::TimelineContext;
+use timeline::others::{ArchiveLink, EventQuery, OtherArchive, OtherArchives, OwnStream, answer};
+use timeline::runs::SiteRunIndex;
 use wire::{SegmentNumber, SiteId, UnixMicros};
 
 use crate::clip::h264;
@@ -99,7 +99,7 @@ async fn moved_site() -> (Scene, Scene) {
 }
 
 fn states(footage: &StreamFootage<'_>) -> Vec<(i64, &'static str, String)> {
-    let spans = archive::coverage::summary(&footage.timeline((at(0.0), at(31.0))).unwrap().spans);
+    let spans = timeline::coverage::summary(&footage.timeline((at(0.0), at(31.0))).unwrap().spans);
     let seconds = |time: UnixMicros| time.since(at(0.0)).as_secs_f64().round() as i64;
     spans.into_iter().map(|span| (seconds(span.end), span.state.name(), span.detail)).collect()
 }

@@ -7,11 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::retention::plan::{DeletionRules, Hold, RetentionPolicy, UnackedPolicy};
-use archive::retention::{
-    self, Holds, OwedLedgers, PRUNING_MARGIN, PruningRules, RetentionSettings, TombstoneDestination,
-};
+use archive::TombstoneDestination;
 use archive::{layout, random_origin_id};
+use retention::plan::{DeletionRules, Hold, RetentionPolicy, UnackedPolicy};
+use retention::{self, Holds, OwedLedgers, PRUNING_MARGIN, PruningRules, RetentionSettings};
 use serde::Serialize;
 use testbed::rig::eventually;
 use vault::Vault;

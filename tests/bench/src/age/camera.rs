@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
-use archive::retention::TombstoneDestination;
-use archive::timeline::runs::STOPPED;
+use archive::TombstoneDestination;
+use archive::ledger_ending::STOPPED;
 use archive::{Archive, ArchiveChange, VaultChange};
 use bytes::Bytes;
 use rand::rngs::SmallRng;

@@ -1,6 +1,6 @@
 //! The entries by which timelines know that footage has expired. They are written to this vault's own ledgers.
 
-use archive::retention::TombstoneDestination;
+use archive::TombstoneDestination;
 use archive::{ArchiveChange, LedgerUpdate, StoredSegment, TOMBSTONE_SPAN_MAX, VaultArchive};
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use archive::coverage::{GapCause, RecordedSegment, SEAM_OVERLAP, StreamHistory};
+use timeline::coverage::{GapCause, RecordedSegment, SEAM_OVERLAP, StreamHistory};
 use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, UnixMicros};
 
 /// A site that doesn't record a stream has sent its last entry after this time.
@@ -132,7 +132,7 @@ pub(super) fn need(footage: &SiteFootage, demand: &Demand, from: UnixMicros) -> 
 
 #[cfg(test)]
 mod tests {
-    use archive::coverage::Tombstone;
+    use timeline::coverage::Tombstone;
     use wire::{OriginId, SegmentNumber, Seq};
 
     use super::*;
@@ -220,7 +220,7 @@ mod tests {
     fn footage_whose_entries_are_pruned_is_no_gap() {
         let (ledger, start, end) = (archive::fixtures::ledger(1), UnixMicros(10), UnixMicros(20));
         let pruned =
-            archive::coverage::PrunedFootage { ledger, seqs: 0..5, start, end, acked: true, by_site: true };
+            timeline::coverage::PrunedFootage { ledger, seqs: 0..5, start, end, acked: true, by_site: true };
         let footage =
             SiteFootage::of(&StreamHistory { pruned: vec![pruned], ..StreamHistory::default() }, |_| false);
         assert_eq!((footage.expired, footage.latest), ((10..20).into(), end));

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use archive::coverage::{RecordedSegment, SEAM_OVERLAP};
-use archive::timeline::condensed_history;
 use archive::{ArchiveReader, EventPosition, EventSearch, LedgerSender, Result};
 use fleet::fetch_requests::SegmentsToFetch;
 use sender::around_events::MARGIN;
+use timeline::condensed_history;
+use timeline::coverage::{RecordedSegment, SEAM_OVERLAP};
 use vault::Vault;
 use wire::{
     LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, SiteId, StreamId, StreamPolicies, UnixMicros,

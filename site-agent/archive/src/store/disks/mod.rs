@@ -19,7 +19,7 @@ pub(crate) mod probe;
 mod status;
 #[cfg(test)]
 mod tests;
-mod watcher;
+pub(super) mod watcher;
 mod written_off;
 
 use std::collections::BTreeMap;
@@ -208,7 +208,7 @@ impl Disk {
     }
 
     /// Checks the disk and returns whether it isn't usable.
-    pub(crate) fn is_lost(&self) -> bool {
+    pub fn is_lost(&self) -> bool {
         if self.is_in_use() && !self.is_there() {
             self.fail("it is missing");
         }

@@ -10,13 +10,10 @@ use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros}
 use super::identity::FILE;
 use super::watcher::DiskChecks;
 use super::{ArchiveOwner, DiskConfig, FIRST};
-use crate::coverage::SpanKind;
+use crate::TombstoneDestination;
 use crate::fixtures::{append, ledger, open_ledger, segment, site};
-use crate::retention::TombstoneDestination;
 use crate::store::verify::{verify, verify_with_disks};
 use crate::store::{ArchiveChange, ArchiveError, ChangeOutcome, VaultArchive, VaultChange, layout};
-use crate::timeline::{TimelineContext, timeline};
-use crate::unfinished::NoUnfinishedSegments;
 
 /// As many runs as it takes that each of three disks gets some.
 const RUNS: u8 = 12;
@@ -190,25 +187,6 @@ fn a_temporarily_missing_disk_loses_no_footage() {
     );
     drop((checks, archive));
     assert!(verify(&scene.path("first"), |_| {}).unwrap().ok);
-}
-
-#[test]
-fn footage_on_a_missing_disk_is_shown_as_a_disk_lost_gap() {
-    let scene = Scene::new();
-    let archive = scene.open_at(&["second"]);
-    let ledger = on_second(&scene, &archive);
-    open_ledger(&archive, &ledger);
-    record(&archive, &ledger, 0).unwrap();
-    let mut checks = checks(&archive);
-    checks.run_once().unwrap();
-    scene.mv("second", "unplugged");
-    checks.run_once().unwrap();
-    let present = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
-    let range = (UnixMicros(1_000_000), UnixMicros(1_000_001));
-    let shown =
-        timeline(&archive, &NoUnfinishedSegments, (&site(), &ledger.stream), range, present).unwrap().spans;
-    let [span] = shown.as_slice() else { panic!("{shown:?}") };
-    assert!(matches!(span.what, SpanKind::Gap { cause: GapCause::DiskLost, .. }), "{span:?}");
 }
 
 #[test]

@@ -64,7 +64,7 @@ pub(super) struct RecentFailures {
     at: Instant,
 }
 
-pub(super) struct DiskChecks {
+pub(in crate::store) struct DiskChecks {
     archive: Archive,
     owner: ArchiveOwner,
     /// Disks whose failure is recorded in the index.
@@ -73,7 +73,7 @@ pub(super) struct DiskChecks {
 }
 
 impl DiskChecks {
-    pub(super) fn new(archive: Archive, owner: ArchiveOwner) -> Self {
+    pub(in crate::store) fn new(archive: Archive, owner: ArchiveOwner) -> Self {
         Self { archive, owner, away: BTreeSet::new(), trouble: BTreeMap::new() }
     }
 
@@ -90,7 +90,7 @@ impl DiskChecks {
     }
 
     /// Checks every disk once.
-    pub(super) fn run_once(&mut self) -> Result<()> {
+    pub(in crate::store) fn run_once(&mut self) -> Result<()> {
         let archive = self.archive.clone();
         let disks = archive.disks();
         let _turn = disks.turn.lock();

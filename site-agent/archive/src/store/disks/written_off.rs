@@ -149,32 +149,14 @@ impl ChangeGroup<'_> {
 mod tests {
     use std::fs;
 
+    use wire::Seq;
     use wire::proto::entry::Kind;
-    use wire::{Seq, UnixMicros};
 
     use super::super::tests::{OWN, Scene, checks, number_of, on_second, record, why};
     use super::*;
-    use crate::coverage::SpanKind;
-    use crate::fixtures::{open_ledger, site};
-    use crate::retention::record_as_lost;
+    use crate::fixtures::open_ledger;
+    use crate::record_as_lost;
     use crate::store::ArchiveChange;
-    use crate::timeline::{TimelineContext, timeline};
-    use crate::unfinished::NoUnfinishedSegments;
-
-    fn cause(archive: &Archive, ledger: &LedgerId) -> GapCause {
-        let present = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
-        let range = (UnixMicros(1_000_000), UnixMicros(1_000_001));
-        let shown = timeline(archive, &NoUnfinishedSegments, (&site(), &ledger.stream), range, present)
-            .unwrap()
-            .spans;
-        match shown.as_slice() {
-            [span] => match span.what {
-                SpanKind::Gap { cause, .. } => cause,
-                _ => panic!("{span:?}"),
-            },
-            _ => panic!("{shown:?}"),
-        }
-    }
 
     /// An archive of two disks with one segment on the second, which is gone.
     fn without_second(scene: &Scene) -> (crate::VaultArchive, LedgerId, super::super::watcher::DiskChecks) {
@@ -203,11 +185,9 @@ mod tests {
 
         assert_eq!(archive.write_off_disk(&second, false).unwrap(), preview);
         assert!(!archive.is_temporarily_unavailable(&placed));
-        assert_eq!(cause(&archive, &ledger), GapCause::DiskLost);
         record_as_lost(&archive, OWN, &placed, archive.cause_of_loss(&placed)).unwrap();
         assert!(archive.damaged(None, 9).unwrap().is_empty());
         assert!(archive.ledger(&ledger).unwrap().gone().contains(0));
-        assert_eq!(cause(&archive, &ledger), GapCause::DiskLost);
         let gone = archive
             .ledgers()
             .into_iter()

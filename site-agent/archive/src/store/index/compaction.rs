@@ -15,7 +15,7 @@ const WITH_TEXTS: [&str; 2] = ["entries", "meta"];
 const REWRITTEN_BYTES_MAX: u64 = 768 << 20;
 
 /// The keys of about one table, so that a step neither takes long nor needs much room.
-pub(crate) struct IndexSlice {
+pub struct IndexSlice {
     family: &'static str,
     from: Option<Vec<u8>>,
     to: Option<Vec<u8>>,
@@ -57,17 +57,17 @@ impl VaultArchive {
 
 impl Archive {
     /// Since the archive was opened.
-    pub(crate) fn deleted_entry_rows(&self) -> u64 {
+    pub fn deleted_entry_rows(&self) -> u64 {
         self.inner.index.deleted_entries.load(Ordering::Relaxed)
     }
 
     /// Empties the index's logs. Once all slices are compacted too, no file has a text that was deleted before this call.
-    pub(crate) fn begin_compaction(&self) -> Result<Vec<IndexSlice>> {
+    pub fn begin_compaction(&self) -> Result<Vec<IndexSlice>> {
         self.require_room_to_compact(0)?;
         self.inner.index.slices()
     }
 
-    pub(crate) fn compact(&self, slice: &IndexSlice) -> Result<()> {
+    pub fn compact(&self, slice: &IndexSlice) -> Result<()> {
         self.require_room_to_compact(slice.room_needed)?;
         let (index, mut options) = (&self.inner.index, CompactOptions::default());
         options.set_exclusive_manual_compaction(false);

@@ -31,14 +31,14 @@ pub(crate) struct EventKeys(Vec<u8>);
 
 /// A camera that has, or had, events.
 #[derive(Clone, Debug)]
-pub(crate) struct IndexedCamera {
-    pub(crate) site: SiteId,
-    pub(crate) name: String,
+pub struct IndexedCamera {
+    pub site: SiteId,
+    pub name: String,
     pub(crate) keys: EventKeys,
     /// How long before a range an event can start that reaches into it.
     pub(crate) longest: std::time::Duration,
     /// Events that lie wholly within these times have expired, though their rows are still there.
-    pub(crate) hidden: RangeSet,
+    pub hidden: RangeSet,
 }
 
 impl EventKeys {

@@ -27,7 +27,7 @@ impl VaultArchive {
 }
 
 impl ArchiveReader {
-    pub(crate) fn cache_limits(&self) -> CacheLimits {
+    pub fn cache_limits(&self) -> CacheLimits {
         *self.inner.store.limits.lock()
     }
 
@@ -58,7 +58,7 @@ impl ArchiveReader {
 
 impl Archive {
     /// For retention, which runs for both roles. Only a vault begins a store, and only what is in one is evicted.
-    pub(crate) fn evict(&self, files: BTreeMap<&LedgerId, RangeSet>) -> Vec<Result<ChangeOutcome>> {
+    pub fn evict(&self, files: BTreeMap<&LedgerId, RangeSet>) -> Vec<Result<ChangeOutcome>> {
         let change = |(ledger, seqs): (&LedgerId, RangeSet)| VaultChange::Evict {
             ledger: ledger.clone(),
             seqs: seqs.difference(&self.pinned(ledger)),

@@ -68,7 +68,7 @@ impl ArchiveReader {
     }
 
     /// Until then, an index object that is still to come may say that stored footage has expired.
-    pub(crate) fn has_read_index(&self, site: &SiteId) -> Result<bool> {
+    pub fn has_read_index(&self, site: &SiteId) -> Result<bool> {
         Ok(!self.inner.store.is_unread.load(Ordering::Acquire) || self.listed(site)?.is_some())
     }
 

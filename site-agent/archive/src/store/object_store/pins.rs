@@ -27,11 +27,11 @@ impl ArchiveReader {
         self.inner.store.pins.lock().clear();
     }
 
-    pub(crate) fn pins(&self) -> Pins {
+    pub fn pins(&self) -> Pins {
         self.inner.store.pins.lock().clone()
     }
 
-    pub(crate) fn pinned(&self, ledger: &LedgerId) -> RangeSet {
+    pub fn pinned(&self, ledger: &LedgerId) -> RangeSet {
         self.inner.store.pins.lock().get(ledger).cloned().unwrap_or_default()
     }
 

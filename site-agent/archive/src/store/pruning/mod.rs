@@ -1,4 +1,4 @@
-//! Reading ledgers of which entries were pruned. [`crate::retention`] decides which go.
+//! Reading ledgers of which entries were pruned. The crate `retention` decides which go.
 //!
 //! Guarantees: an entry's rows go in the same batch in which its [piece](super::pruned_piece) is written, so a reader that
 //! misses the one finds the other. A ledger's `next` and head never change by pruning.
@@ -58,19 +58,19 @@ impl ArchiveReader {
     }
 
     /// Has this segment no entry because it was pruned, or never got one and is older than one that was?
-    pub(crate) fn is_segment_pruned(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<bool> {
+    pub fn is_segment_pruned(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<bool> {
         let is_old =
             self.inner.ledgers.read().get(ledger).is_some_and(|record| number.0 < record.pruned_numbers_end);
         Ok(is_old && self.seq_of(ledger, number)?.is_none())
     }
 
     /// Possibly more than the ledger's record says at this moment.
-    pub(crate) fn pruned_by_now(&self, ledger: &LedgerId) -> Result<RangeSet> {
+    pub fn pruned_by_now(&self, ledger: &LedgerId) -> Result<RangeSet> {
         Ok(self.inner.index.ledger(ledger)?.map(|record| record.pruned()).unwrap_or_default())
     }
 
     /// How this entry ends a ledger, or the pruned range that it is in, and the first seq of that.
-    pub(crate) fn ending_at(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<(Seq, LedgerEnding)>> {
+    pub fn ending_at(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<(Seq, LedgerEnding)>> {
         if let Some(entry) = self.entry(ledger, seq)? {
             return Ok(Some((seq, LedgerEnding::of(&entry))));
         }
@@ -78,7 +78,7 @@ impl ArchiveReader {
     }
 
     /// Calls `visit` with each entry in `seqs` and the head after it, until it returns `false`.
-    pub(crate) fn walk_entries(
+    pub fn walk_entries(
         &self,
         ledger: &LedgerId,
         seqs: Range<u64>,
@@ -88,7 +88,7 @@ impl ArchiveReader {
     }
 
     /// Does deleting this segment's file, or its pack in the store, still need the entry?
-    pub(crate) fn awaits_deletion(&self, ledger: &LedgerId, seq: Seq, number: SegmentNumber) -> Result<bool> {
+    pub fn awaits_deletion(&self, ledger: &LedgerId, seq: Seq, number: SegmentNumber) -> Result<bool> {
         let index = &self.inner.index;
         Ok(index.is_freed(ledger, number)? || self.has_store() && !index.packs_of(ledger, seq)?.is_empty())
     }
@@ -101,7 +101,7 @@ impl Archive {
     }
 
     /// Retention leaves the emptied folders of a running ledger. Removes those that these pruned segments have passed.
-    pub(crate) fn remove_passed_folders(&self, ledger: &LedgerId, numbers: &[SegmentNumber]) -> Result<()> {
+    pub fn remove_passed_folders(&self, ledger: &LedgerId, numbers: &[SegmentNumber]) -> Result<()> {
         let Some(record) = self.ledger(ledger) else { return Ok(()) };
         let site = record.site()?;
         for disk in self.disks().in_use() {

@@ -9,12 +9,12 @@ use crate::store::index::events::IndexedCamera;
 use crate::store::{ArchiveReader, Result};
 
 impl ArchiveReader {
-    pub(crate) fn indexed_cameras(&self) -> Result<Vec<IndexedCamera>> {
+    pub fn indexed_cameras(&self) -> Result<Vec<IndexedCamera>> {
         self.inner.index.indexed_cameras(None)
     }
 
     /// The start of the first hour with events.
-    pub(crate) fn events_begin(&self, camera: &IndexedCamera) -> Result<Option<UnixMicros>> {
+    pub fn events_begin(&self, camera: &IndexedCamera) -> Result<Option<UnixMicros>> {
         let (keys, mut first) = (camera.keys.summaries(&(UnixMicros::MIN..UnixMicros::MAX)), None);
         self.inner.index.scan_event_rows(keys, EventOrder::Oldest, |key, _| {
             first = Some(camera.keys.hour_in(key).time().start);
@@ -24,7 +24,7 @@ impl ArchiveReader {
     }
 
     /// For the first hours, at most `most`, in which an event lies wholly within `times`.
-    pub(crate) fn event_expiries(
+    pub fn event_expiries(
         &self,
         camera: &IndexedCamera,
         times: RangeSet,

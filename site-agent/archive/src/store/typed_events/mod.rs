@@ -22,7 +22,7 @@ use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, SiteId};
 
-pub(crate) use unswept::ExpiredEventTimes;
+pub use unswept::ExpiredEventTimes;
 use unswept::Unswept;
 pub(super) use update::EventChanges;
 
@@ -121,31 +121,21 @@ impl ArchiveReader {
     }
 
     /// Whether the site has entries that the index doesn't cover yet.
-    pub(crate) fn is_indexing_events(&self, site: &SiteId) -> bool {
+    pub fn is_indexing_events(&self, site: &SiteId) -> bool {
         !self
             .map_site_ledgers(site, |_, record| (record.events_indexed < record.next).then_some(()))
             .is_empty()
     }
 
     /// `None` unless the entry is a record of a typed event.
-    pub(crate) fn is_event_indexed(
-        &self,
-        site: &SiteId,
-        ledger: &LedgerId,
-        entry: &Entry,
-    ) -> Result<Option<bool>> {
+    pub fn is_event_indexed(&self, site: &SiteId, ledger: &LedgerId, entry: &Entry) -> Result<Option<bool>> {
         let Some(record) = record_in(entry) else { return Ok(None) };
         let key = EventKeys::new(site, ledger.stream.camera()).start_by_id(record.id);
         Ok(Some(self.inner.index.event_row(&key)?.is_some()))
     }
 
     /// Whether the entry is a record of an event that retention has removed, or that is `hidden`.
-    pub(crate) fn is_expired_event(
-        &self,
-        site: &SiteId,
-        stored: &StoredEntry,
-        hidden: &RangeSet,
-    ) -> Result<bool> {
+    pub fn is_expired_event(&self, site: &SiteId, stored: &StoredEntry, hidden: &RangeSet) -> Result<bool> {
         let time = |record: EventRecord| {
             let start = record.start_us.0.unsigned_abs();
             start..record.to_us.0.unsigned_abs().max(start + 1)

@@ -17,7 +17,7 @@ use crate::store::{Archive, ArchiveReader, IndexedCamera, Result};
 const LATE: Duration = Duration::from_secs(60);
 
 /// Gives the times whose events have expired, for each of the cameras.
-pub(crate) type ExpiredEventTimes = dyn Fn(&[&IndexedCamera]) -> Result<Vec<RangeSet>> + Send + Sync;
+pub type ExpiredEventTimes = dyn Fn(&[&IndexedCamera]) -> Result<Vec<RangeSet>> + Send + Sync;
 
 #[derive(Default)]
 pub(in crate::store) struct Unswept {
@@ -41,12 +41,12 @@ impl Unswept {
 
 impl Archive {
     /// Applies for as long as the caller keeps `expired`.
-    pub(crate) fn hide_expired_events(&self, expired: &Arc<ExpiredEventTimes>) {
+    pub fn hide_expired_events(&self, expired: &Arc<ExpiredEventTimes>) {
         self.inner.typed_events.unswept.lock().expired = Some(Arc::downgrade(expired));
     }
 
     /// Call the result if all expired events of the camera have been removed since this call.
-    pub(crate) fn begin_event_sweep(&self, camera: &IndexedCamera) -> impl FnOnce() + use<'_> {
+    pub fn begin_event_sweep(&self, camera: &IndexedCamera) -> impl FnOnce() + use<'_> {
         let unswept = &self.inner.typed_events.unswept;
         let (before, camera) = (unswept.lock().late_records, (camera.site.clone(), camera.name.clone()));
         move || {
@@ -60,7 +60,7 @@ impl Archive {
 
 impl ArchiveReader {
     /// The site's cameras with events, with [what is hidden](IndexedCamera::hidden) of each.
-    pub(crate) fn cameras_to_search(
+    pub fn cameras_to_search(
         &self,
         site: &SiteId,
         is_wanted: impl Fn(&str) -> bool,

@@ -13,8 +13,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use archive::ledger_ending;
 use archive::live::LiveSegments;
-use archive::timeline::runs;
 use archive::{Archive, OpenSegment};
 use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput};
 use parking_lot::Mutex;
@@ -84,8 +84,8 @@ impl StopReason {
     /// The kind of the last event.
     fn event(self) -> &'static str {
         match self {
-            Self::Removed => runs::CAMERA_REMOVED,
-            Self::Stopped | Self::Drill | Self::HandOver => runs::STOPPED,
+            Self::Removed => ledger_ending::CAMERA_REMOVED,
+            Self::Stopped | Self::Drill | Self::HandOver => ledger_ending::STOPPED,
         }
     }
 }

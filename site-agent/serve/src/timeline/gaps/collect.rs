@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::footage::{FootageSource, Unscheduled};
 use archive::Result;
-use archive::coverage::{CoverageState, GapCause, SummarySpan};
+use timeline::coverage::{CoverageState, GapCause, SummarySpan};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::Row;

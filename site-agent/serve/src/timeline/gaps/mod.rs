@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use access::{Caller, Right};
 use api::footage::Gaps;
-use archive::coverage::GapCause;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::Deserialize;
+use timeline::coverage::GapCause;
 use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 

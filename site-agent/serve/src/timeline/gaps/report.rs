@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::footage::{Gap, Gaps, Period, Unscheduled};
-use archive::coverage::cause_name;
+use timeline::coverage::cause_name;
 use wire::{SiteId, UnixMicros};
 
 use super::Row;

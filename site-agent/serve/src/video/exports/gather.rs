@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use api::footage::Job;
 use api::status::human;
-use archive::coverage::{RecordingCompleteness, SpanKind};
+use timeline::coverage::{RecordingCompleteness, SpanKind};
 use wire::clock::{now, wall};
 use wire::{ReplicationMode, StreamId, UnixMicros};
 

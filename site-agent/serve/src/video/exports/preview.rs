@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api::status::human;
-use archive::coverage::{RecordingCompleteness, Span, SpanKind};
 use playback::export::Selection;
+use timeline::coverage::{RecordingCompleteness, Span, SpanKind};
 
 use crate::context::stand_ins::StandIn;
 

@@ -4,9 +4,9 @@ use std::io::Write;
 
 use api::events::{TypedEvent, kinds};
 use api::footage::{CaseStill, ClipEvent, ClipEvents, Job, JobPart, StillFile, StillMoment};
-use archive::others::search_events;
 use archive::{EventOrder, EventSearch};
 use playback::still::{FULL_WIDTH, decode, read};
+use timeline::others::search_events;
 
 use archive::footage_files::ExportFile;
 use wire::text::is_shown;

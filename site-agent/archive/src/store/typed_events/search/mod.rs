@@ -32,7 +32,7 @@ impl ArchiveReader {
         self.search_events_of(std::slice::from_ref(site), search)
     }
 
-    pub(crate) fn search_events_of(&self, sites: &[SiteId], search: &EventSearch) -> Result<Vec<TypedEvent>> {
+    pub fn search_events_of(&self, sites: &[SiteId], search: &EventSearch) -> Result<Vec<TypedEvent>> {
         let (reading, mut best) = (Reading::new(&self.inner.index, search), BestEvents::new(search));
         for site in sites {
             let cameras = self.cameras_to_search(site, |name| reading.matcher.wants_camera(name))?;

@@ -1,9 +1,9 @@
-use archive::coverage::{SpanKind, totals};
 use archive::fixtures::{ledger, open_ledger, site};
-use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use bytes::Bytes;
 use media::{ArrivalTime, VideoCodec, VideoFrame, VideoTrack};
+use timeline::coverage::{SpanKind, totals};
+use timeline::{TimelineContext, timeline};
 use wire::Seq;
 use wire::proto::entry::Kind;
 

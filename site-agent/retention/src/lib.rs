@@ -1,0 +1,481 @@
+//! Retention: deletes what is too old or too much, and frees space before a disk is full, so that recording
+//! never stops as long as something may be deleted.
+//!
+//! [`plan`], which is pure, decides what is deleted, based on the [`survey`]. This module
+//! runs it in a thread every few seconds, and immediately
+//! when a writer finds no space. It deletes in small steps, so that commits aren't delayed.
+//!
+//! It doesn't know about cameras or the network; what the hub has acknowledged is stored in the archive.
+
+mod availability;
+#[cfg(test)]
+mod clock_tests;
+mod context;
+mod daily;
+mod emergency_deletions;
+mod erasure;
+#[cfg(test)]
+mod erasure_tests;
+#[cfg(test)]
+mod event_tests;
+mod events;
+mod eviction;
+mod file_sizes;
+mod hidden_events;
+mod holds;
+mod leftovers;
+#[cfg(test)]
+mod partner_tests;
+pub mod plan;
+mod prunable;
+mod pruning;
+#[cfg(test)]
+mod pruning_tests;
+mod refused;
+pub mod settings;
+pub mod site_holds;
+mod status;
+mod survey;
+#[cfg(test)]
+mod tests;
+mod unindexed;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use service::workers::{Thread, Worker, Workers};
+use wire::clock::TrustedTime;
+use wire::proto::GapCause;
+use wire::{LedgerId, OriginId, RangeSet, SiteId, UnixMicros};
+
+use archive::disks::FIRST;
+use archive::{
+    Archive, ArchiveChange, ArchiveError, ChangeOutcome, DiskNumber, EmergencyDeletion, Result,
+    TOMBSTONE_SPAN_MAX,
+};
+
+use archive::{TombstoneDestination, record_as_lost};
+pub use availability::{Availability, Whereabouts, availability, locate_segments};
+pub use daily::Daily;
+pub use emergency_deletions::allows_emergency_deletion;
+pub use erasure::start_erasure;
+pub use holds::Holds;
+pub use prunable::{OwedLedgers, PRUNING_MARGIN, PruningRules};
+pub use pruning::prune;
+pub use status::RetentionStatus;
+
+use context::SurveyContext;
+use events::{EventSweep, ExpiryContext};
+use holds::{HeldBytesMeter, KeptBytes};
+use plan::{
+    CameraKey, DeletionRules, DiskFreeInodes, DiskFreeSpace, Hold, RetentionInputs, Segment, Watermarks,
+};
+use pruning::{PruningContext, PruningSweep};
+use survey::Survey;
+
+/// How often to run, if nobody asks for space.
+const EVERY: Duration = Duration::from_secs(5);
+/// Segments per step: one commit and this many files.
+const STEP: usize = 64;
+/// The pause between two steps, in which recorders can commit.
+const PAUSE: Duration = Duration::from_millis(20);
+/// Steps of pruning in one turn, during which nobody gets room.
+const PRUNING_STEPS: usize = 16;
+
+/// Returns the current rules, which change when the configuration is reloaded.
+pub type DeletionRulesLookup = dyn Fn() -> DeletionRules + Send + Sync;
+
+#[derive(Clone)]
+pub struct RetentionSettings {
+    /// What is deleted and when. The holds in it are replaced by `holds`.
+    pub rules: Arc<DeletionRulesLookup>,
+    pub holds: Arc<Holds>,
+    /// The size of the reserve for a full disk.
+    pub ballast_bytes: u64,
+    pub writer: TombstoneDestination,
+}
+
+/// Starts the retention thread. It is stopped after its current step.
+pub fn start(
+    archive: &Archive,
+    settings: RetentionSettings,
+    status: Arc<RetentionStatus>,
+    workers: &Workers,
+) -> Result<Thread> {
+    let mut keeper = RetentionWorker::new(archive.clone(), settings, status, wire::clock::wall());
+    let stopped = archive.clone();
+    let spawned = workers.spawn_thread(
+        "retention",
+        move |worker| keeper.run(worker),
+        move || stopped.disk_space().end(),
+    );
+    spawned.map_err(ArchiveError::io("start the retention thread of archive", archive.dir()))
+}
+
+/// Deletes at once what retention would delete in the background if it were `now`. For simulations.
+#[doc(hidden)]
+pub fn delete_due(archive: &Archive, settings: RetentionSettings, now: TrustedTime) -> Result<()> {
+    let now = Now { wall: now.get(), trusted: Some(now) };
+    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.wall);
+    let free = worker.free_on_disks()?;
+    while worker.step(&now, &free)? > 0 {}
+    Ok(())
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Now {
+    /// For what is written down. It decides no deletion.
+    wall: UnixMicros,
+    trusted: Option<TrustedTime>,
+}
+
+impl Now {
+    fn read() -> Self {
+        Self { wall: wire::clock::wall(), trusted: wire::clock::trusted() }
+    }
+}
+
+/// Carries out the steps.
+struct RetentionWorker {
+    archive: Archive,
+    settings: RetentionSettings,
+    /// The rules of the current step.
+    rules: DeletionRules,
+    status: Arc<RetentionStatus>,
+    survey: Survey,
+    events: EventSweep,
+    pruning: PruningSweep,
+    measure: HeldBytesMeter,
+    began: UnixMicros,
+    making_room: BTreeSet<DiskNumber>,
+    freeing_inodes: BTreeSet<DiskNumber>,
+    /// Files that were deleted to open the archive and aren't recorded yet.
+    emergency_deletions: Vec<EmergencyDeletion>,
+    /// Another program has taken even the reserve, so the last step couldn't record its deletions.
+    too_full_to_delete: bool,
+}
+
+impl RetentionWorker {
+    fn new(
+        archive: Archive,
+        settings: RetentionSettings,
+        status: Arc<RetentionStatus>,
+        began: UnixMicros,
+    ) -> Self {
+        let emergency_deletions = archive.take_emergency_deletions();
+        Self {
+            archive,
+            rules: (settings.rules)(),
+            settings,
+            status,
+            survey: Survey::default(),
+            events: EventSweep::default(),
+            pruning: PruningSweep::default(),
+            measure: HeldBytesMeter::default(),
+            began,
+            making_room: BTreeSet::new(),
+            freeing_inodes: BTreeSet::new(),
+            emergency_deletions,
+            too_full_to_delete: false,
+        }
+    }
+
+    /// Is called again after a panic, so it relies on nothing that an interrupted step may have left half updated.
+    fn run(&mut self, worker: &Worker) {
+        self.survey = Survey::default();
+        self.events = EventSweep::default();
+        self.pruning = PruningSweep::default();
+        let archive = self.archive.clone();
+        let room = archive.disk_space();
+        room.serve();
+        self.steps(worker);
+        while room.wait(if archive.has_store() { eviction::EVERY } else { EVERY }) {
+            self.steps(worker);
+        }
+    }
+
+    /// Runs steps until nothing is left to do.
+    fn steps(&mut self, worker: &Worker) {
+        service::failpoint::reached("retention/due");
+        let archive = self.archive.clone();
+        let room = archive.disk_space();
+        let mut pruned_at = wire::clock::now();
+        loop {
+            let freed = self.free_on_disks().and_then(|free| self.step(&Now::read(), &free));
+            self.too_full_to_delete = freed.as_ref().is_err_and(ArchiveError::is_out_of_space);
+            let again = match freed {
+                Ok(freed) => freed > 0,
+                Err(error) => {
+                    tracing::error!(target: "archive::retention", archive = %archive.dir().display(), %error, "can't delete old footage");
+                    self.status.failed(&error);
+                    worker.record_error(error);
+                    false
+                }
+            };
+            let has_hope = archive.disks().in_use().iter().any(|disk| !disk.disk_space().is_hopeless());
+            room.answer(has_hope && archive.disks().admit(0));
+            if !again || room.is_stopping() {
+                break;
+            }
+            // With many cameras, some segment may be too old at every step.
+            if pruned_at.elapsed() >= EVERY && self.making_room.is_empty() && self.freeing_inodes.is_empty() {
+                self.prune_or_report(worker);
+                pruned_at = wire::clock::now();
+            }
+            std::thread::sleep(PAUSE);
+        }
+        self.prune_or_report(worker);
+        match self.settings.holds.is_unknown() {
+            true => worker.set_waiting("the holds, without which nothing may be deleted"),
+            false => worker.set_running(),
+        }
+        for disk in archive.disks().in_use() {
+            if let Err(error) = disk.disk_space().ensure_ballast_file(self.settings.ballast_bytes) {
+                tracing::warn!(
+                    target: "archive::retention",
+                    disk = %disk.dir().display(), %error,
+                    "can't create the file that reserves emergency space on this disk"
+                );
+            }
+        }
+    }
+
+    fn prune_or_report(&mut self, worker: &Worker) {
+        // Entries wait while the disk is full: removing them takes room at first.
+        if let Err(error) = self.prune(wire::clock::trusted())
+            && !error.is_out_of_space()
+        {
+            tracing::error!(target: "archive::retention", archive = %self.archive.dir().display(), %error, "can't prune the index");
+            worker.record_error(error);
+        }
+    }
+
+    fn prune(&mut self, now: Option<TrustedTime>) -> Result<()> {
+        let Some(now) = now.filter(|_| !self.archive.is_index_lost()) else { return Ok(()) };
+        let mut rules = (self.settings.rules)();
+        let Some(pruning) = rules.pruning.take() else { return Ok(()) };
+        for _ in 0..PRUNING_STEPS {
+            let held_now = self.settings.holds.lock_for_step();
+            if held_now.unknown.is_some() || self.archive.disk_space().is_stopping() {
+                break;
+            }
+            rules.holds.clone_from(&held_now.holds);
+            let context = PruningContext { archive: &self.archive, rules: &rules, pruning: &pruning, now };
+            if !self.pruning.step(&context)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Free bytes on each disk. Additional disks that don't respond are left out; the disk watcher handles
+    /// them.
+    fn free_on_disks(&self) -> Result<BTreeMap<DiskNumber, u64>> {
+        let mut free = BTreeMap::new();
+        for disk in self.archive.disks().in_use() {
+            match disk.disk_space().free_bytes() {
+                Ok(bytes) => drop(free.insert(disk.number(), bytes)),
+                Err(_) if disk.number() != FIRST => {}
+                Err(source) => {
+                    let path = disk.dir().to_owned();
+                    return Err(ArchiveError::Io { what: "get the free space of", path, source });
+                }
+            }
+        }
+        Ok(free)
+    }
+
+    /// Runs one step and returns how many segments it has deleted, or else from how many hours events. `free` are the free bytes on each disk.
+    fn step(&mut self, now: &Now, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
+        self.enter_freed_to_open(now.wall)?;
+        let deleted = self.archive.delete_freed_files(STEP)?;
+        // Locked until the end of the step: whoever changes the holds can rely on nothing being deleted by
+        // the old ones afterwards.
+        let shared = self.settings.holds.clone();
+        let held_now = shared.lock_for_step();
+        let holds = &held_now.holds;
+        // After the holds: a hub node knows the other nodes' retention by the time that it knows them.
+        self.rules = (self.settings.rules)();
+        self.rules.holds.clone_from(holds);
+        let evicts = self.archive.has_store();
+        // Before the rules become those of eviction. A failure must not keep footage from being deleted.
+        let is_vault = matches!(self.settings.writer, TombstoneDestination::Vault(_));
+        let context = ExpiryContext { archive: &self.archive, rules: &self.rules, now: *now, is_vault };
+        let expired_hours = if held_now.unknown.is_none() { self.events.step(&context) } else { Ok(0) };
+        let marks = self.rules.marks;
+        let mut planned_free = free.clone();
+        if evicts {
+            let cache = eviction::CacheState::of(&self.archive, free.values().sum());
+            let inputs = eviction::inputs(marks, free, cache);
+            (self.rules, planned_free) = (inputs.rules, inputs.free);
+        }
+        let own = self.settings.writer.origin();
+        let current = |origin: OriginId| origin == own;
+        let rules = &self.rules;
+        let disks: Vec<_> = free.keys().copied().collect();
+        let look = SurveyContext {
+            archive: &self.archive,
+            rules,
+            now: now.trusted,
+            current: &current,
+            run_began: (!is_vault).then_some(self.began),
+            evicts,
+            disks: &disks,
+        };
+        let (mut segments, on_disk) = self.survey.take(&look)?;
+        if held_now.unknown.is_some() && !evicts {
+            segments.clear();
+        }
+        let in_force: Vec<_> = holds.iter().filter(|hold| hold.is_in_force(now.trusted)).cloned().collect();
+        let kept = self.measure.kept(&self.archive, &in_force);
+        let state = RetentionInputs {
+            now: now.trusted,
+            disks: planned_free.iter().map(|(disk, free)| (*disk, self.room_on(*disk, *free))).collect(),
+            inodes: free.keys().filter_map(|disk| Some((*disk, self.inodes_on(*disk)?))).collect(),
+            refused: refused::wanted(&self.archive, &segments, on_disk.values().sum(), marks),
+            kept: kept_of(&on_disk, &in_force, kept.as_ref()),
+            on_disk,
+        };
+        let plan = plan::plan(rules, &state, segments, STEP);
+        let for_refusals = refused::planned(&state.refused, &plan);
+        let is_hopeless = |disk: &DiskNumber| {
+            self.archive.disks().get(*disk).is_some_and(|disk| disk.disk_space().is_hopeless())
+        };
+        let is_full = |disk: &DiskNumber| {
+            plan.stuck.contains(disk)
+                && (!evicts || !plan.out_of_inodes.is_empty() || eviction::has_stopped_sites(&self.archive))
+        };
+        // Recording continues as long as one disk has space.
+        let stuck = self.too_full_to_delete || free.keys().all(|disk| is_hopeless(disk) || is_full(disk));
+        let is_refused = free.keys().all(is_hopeless);
+        (self.making_room, self.freeing_inodes) = (plan.making_room, plan.freeing_inodes);
+        let has_all_disks = self.archive.disks().all().iter().all(|disk| free.contains_key(&disk.number()));
+        let is_all_surveyed = has_all_disks && in_force.is_empty() && !self.archive.is_index_lost();
+        self.status.record_step(status::StepFindings {
+            free_bytes: free.values().sum(),
+            ballast_bytes: self
+                .archive
+                .disks()
+                .in_use()
+                .iter()
+                .map(|disk| disk.disk_space().ballast_bytes())
+                .sum(),
+            stuck,
+            is_refused,
+            out_of_inodes: !plan.out_of_inodes.is_empty(),
+            holds: in_force.len(),
+            oldest: is_all_surveyed.then(|| self.survey.oldest().unwrap_or(now.wall)),
+            kept_bytes: kept.map(|kept| kept.values().sum()),
+            unknown: held_now.unknown.clone(),
+            undeletable: self.archive.undeletable_message(),
+        });
+        // Held footage is evicted like any other.
+        let note = status::held_space_note(&self.status.snapshot()).filter(|_| !evicts);
+        self.archive.disk_space().set_held_space_note(note);
+        let free = plan.free.into_iter().map(|(segment, _)| segment);
+        let (indexed, unindexed): (Vec<_>, Vec<_>) = free.partition(|segment| segment.unindexed.is_none());
+        let freed = match evicts {
+            true => eviction::evict(&self.archive, &indexed)?,
+            false => {
+                self.free(groups(&self.rules, indexed.into_iter()), now.wall)?
+                    + self.free_unindexed(&unindexed, now.wall)?
+            }
+        };
+        self.archive.delete_freed_files(STEP)?;
+        refused::note_deleted(&self.archive, &for_refusals);
+        // What expires in the store frees any number of files at once.
+        let freed = if evicts { freed + deleted } else { freed };
+        if freed > 0 { Ok(freed) } else { expired_hours }
+    }
+
+    fn room_on(&self, disk: DiskNumber, free_bytes: u64) -> DiskFreeSpace {
+        DiskFreeSpace { free_bytes, making_room: self.making_room.contains(&disk) }
+    }
+
+    fn inodes_on(&self, disk: DiskNumber) -> Option<DiskFreeInodes> {
+        let inodes = self.archive.disks().get(disk)?.disk_space().inodes()?;
+        let marks = Watermarks { low: inodes.low_mark(), high: inodes.high_mark() };
+        Some(DiskFreeInodes { free: inodes.free, marks, making_room: self.freeing_inodes.contains(&disk) })
+    }
+
+    /// Records deletions of all groups with a single sync. Returns the number of segments.
+    fn free(&mut self, groups: Vec<DeletionGroup>, at: UnixMicros) -> Result<usize> {
+        let change = |group: &DeletionGroup| {
+            let ledger = self.settings.writer.ledger_about(&self.archive, &group.site, &group.of, at)?;
+            let (of, seqs, cause) = (group.of.clone(), group.seqs.clone(), group.cause);
+            Ok(ArchiveChange::Free { ledger, at, of, seqs, cause })
+        };
+        let changes = groups.iter().map(change).collect::<Result<Vec<_>>>()?;
+        let mut freed = 0;
+        for (group, done) in groups.iter().zip(self.archive.submit_all_blocking(changes)) {
+            if !matches!(done?, ChangeOutcome::Appended { .. }) {
+                continue;
+            }
+            service::failpoint::reached("free/recorded");
+            freed += group.count;
+            if group.of.origin != self.settings.writer.origin() {
+                let camera = CameraKey::of(&group.site, &group.of);
+                self.survey.unindexed.sizes.freed(&camera, group.bytes);
+            }
+            self.status.freed(group.count, group.bytes, group.cause);
+            let (cause, count) = (group.cause.as_str_name(), group.count);
+            tracing::info!(target: "archive::retention", ledger = %group.of, seqs = ?group.seqs, count, cause, "deleted footage");
+        }
+        Ok(freed)
+    }
+}
+
+/// The bytes kept by holds, for each camera with a hold.
+fn kept_of(
+    on_disk: &BTreeMap<CameraKey, u64>,
+    in_force: &[Hold],
+    kept: Option<&KeptBytes>,
+) -> BTreeMap<CameraKey, Option<u64>> {
+    let of = |camera: &&CameraKey| in_force.iter().any(|hold| hold.is_of(camera));
+    let bytes = |camera: &CameraKey| kept.map(|kept| kept.get(camera).copied().unwrap_or(0));
+    on_disk.keys().filter(of).map(|camera| (camera.clone(), bytes(camera))).collect()
+}
+
+/// The content of one entry about deletions: one ledger, one cause, about an hour at most.
+struct DeletionGroup {
+    of: LedgerId,
+    site: SiteId,
+    cause: GapCause,
+    seqs: RangeSet,
+    span: (UnixMicros, UnixMicros),
+    bytes: u64,
+    count: usize,
+}
+
+fn groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec<DeletionGroup> {
+    let mut groups: Vec<DeletionGroup> = Vec::new();
+    let mut last: BTreeMap<(LedgerId, i32), usize> = BTreeMap::new();
+    for segment in segments {
+        let cause = plan::tombstone_cause(rules, &segment);
+        let key = (segment.ledger.clone(), i32::from(cause));
+        let known = last.get(&key).and_then(|at| groups.get_mut(*at)).filter(|group| {
+            let (start, end) = (group.span.0.min(segment.start), group.span.1.max(segment.end));
+            end.since(start) <= TOMBSTONE_SPAN_MAX
+        });
+        let seqs = segment.from.0..segment.seq.0 + 1;
+        if let Some(group) = known {
+            group.seqs.insert(seqs);
+            group.span = (group.span.0.min(segment.start), group.span.1.max(segment.end));
+            group.bytes += segment.bytes;
+            group.count += 1;
+        } else {
+            last.insert(key, groups.len());
+            groups.push(DeletionGroup {
+                of: segment.ledger,
+                site: segment.camera.site,
+                cause,
+                seqs: seqs.into(),
+                span: (segment.start, segment.end),
+                bytes: segment.bytes,
+                count: 1,
+            });
+        }
+    }
+    groups
+}

@@ -1,0 +1,131 @@
+//! How the scrub's rate is limited by the disks and shared among them. Pure.
+
+use std::time::Duration;
+
+/// The highest rate of a disk, in bytes per second.
+const DISK_RATE_MAX: f64 = 50e6;
+/// A file system that would take longer at that rate is an array of disks, and may be read in this time.
+const ARRAY_READ_IN: Duration = Duration::from_secs(10 * 24 * 3600);
+/// The disks read this much of their share at a time.
+const STEP: Duration = Duration::from_secs(1);
+const YIELD_MAX: Duration = Duration::from_secs(1);
+/// The time spent reading over which the speed is measured.
+const MEASURED_FOR: Duration = Duration::from_secs(600);
+
+fn disk_rate_max(size: u64) -> f64 {
+    DISK_RATE_MAX.max(size as f64 / ARRAY_READ_IN.as_secs_f64())
+}
+
+fn sum_of_rates(sizes: &[u64]) -> f64 {
+    sizes.iter().map(|size| disk_rate_max(*size)).sum()
+}
+
+/// The highest rate for disks of these sizes together: the configured one, unless that is infinite.
+pub(crate) fn rate_max(configured: f64, sizes: &[u64]) -> f64 {
+    if configured.is_finite() { configured } else { sum_of_rates(sizes) }
+}
+
+/// In bytes per second.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Pace {
+    pub(crate) rate: f64,
+    pub(crate) rate_max: f64,
+}
+
+impl Pace {
+    /// The shares of disks of these sizes.
+    pub(crate) fn shared(self, sizes: &[u64]) -> Vec<Self> {
+        let (rate, all) = (self.rate.min(self.rate_max), sum_of_rates(sizes));
+        let parts = sizes.iter().map(|size| disk_rate_max(*size) / all);
+        parts.map(|part| Self { rate: rate * part, rate_max: self.rate_max * part }).collect()
+    }
+
+    pub(crate) fn step_bytes(self) -> u64 {
+        (self.rate * STEP.as_secs_f64()) as u64
+    }
+
+    /// The pause after reading `bytes` in `spent`. It is at least as long as reading took, so that a busy disk
+    /// is used at most half the time.
+    pub(crate) fn pause_after_read(self, bytes: usize, spent: Duration) -> Duration {
+        time_for(bytes, self.rate_max).saturating_sub(spent).max(spent).min(Duration::from_secs(5))
+    }
+
+    /// How long to wait for commits after reading `bytes`. A busy hub always has some, so it is a quarter of the time that
+    /// the period leaves for these bytes.
+    pub(crate) fn patience(self, bytes: usize) -> Duration {
+        (time_for(bytes, self.rate) / 4).min(YIELD_MAX)
+    }
+}
+
+fn time_for(bytes: usize, rate: f64) -> Duration {
+    Duration::try_from_secs_f64(bytes as f64 / rate).unwrap_or(Duration::MAX)
+}
+
+/// How fast the disks really are, without the pauses between steps.
+#[derive(Debug, Default)]
+pub(crate) struct MeasuredSpeed {
+    bytes: u64,
+    spent: Duration,
+    latest: Option<f64>,
+}
+
+impl MeasuredSpeed {
+    pub(crate) fn add(&mut self, bytes: u64, spent: Duration) {
+        self.bytes += bytes;
+        self.spent += spent;
+        if self.spent >= MEASURED_FOR {
+            *self = Self { latest: Some(self.bytes as f64 / self.spent.as_secs_f64()), ..Self::default() };
+        }
+    }
+
+    pub(crate) fn latest(&self) -> Option<f64> {
+        self.latest
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TB: u64 = 1_000_000_000_000;
+
+    #[test]
+    fn the_limit_grows_with_the_disks_unless_one_is_configured() {
+        assert_eq!(rate_max(f64::INFINITY, &[TB]), 50e6);
+        assert_eq!(rate_max(f64::INFINITY, &[20 * TB; 24]), 1200e6);
+        assert_eq!(rate_max(f64::INFINITY, &[864 * TB]), 1000e6);
+        assert_eq!([3e6, 9e9].map(|configured| rate_max(configured, &[20 * TB; 24])), [3e6, 9e9]);
+    }
+
+    #[test]
+    fn no_disk_gets_more_than_its_own_limit() {
+        let sizes = [TB, 3 * 432 * TB / 10];
+        let all = |rate| Pace { rate, rate_max: rate_max(f64::INFINITY, &sizes) };
+        let rates = |rate| all(rate).shared(&sizes).iter().map(|pace| pace.rate).collect::<Vec<_>>();
+        assert_eq!((rates(4e6), rates(1e12)), (vec![1e6, 3e6], vec![50e6, 150e6]));
+    }
+
+    #[test]
+    fn the_pause_after_a_slow_read_is_as_long_as_the_read() {
+        let (pace, ms) = (Pace { rate: 1e6, rate_max: 20e6 }, Duration::from_millis);
+        assert_eq!(pace.pause_after_read(200_000, ms(1)), ms(9));
+        assert_eq!(pace.pause_after_read(200_000, ms(400)), ms(400));
+    }
+
+    #[test]
+    fn commits_are_only_waited_for_as_long_as_the_period_allows() {
+        let patience = |rate| Pace { rate, rate_max: 50e6 }.patience(200_000);
+        assert_eq!([1e3, 0.0, 25e6].map(patience), [YIELD_MAX, YIELD_MAX, Duration::from_millis(2)]);
+    }
+
+    #[test]
+    fn the_speed_is_that_of_the_last_complete_measurement() {
+        let mut speed = MeasuredSpeed::default();
+        speed.add(0, MEASURED_FOR / 2);
+        assert_eq!(speed.latest(), None);
+        speed.add(6000, MEASURED_FOR / 2);
+        assert_eq!(speed.latest(), Some(10.0));
+        speed.add(600, MEASURED_FOR);
+        assert_eq!(speed.latest(), Some(1.0));
+    }
+}

@@ -1,0 +1,19 @@
+//! The setting of how often an archive is read again, which a site's archive and a hub's vault share.
+
+use std::time::Duration;
+
+use archive::settings::defaults;
+use service::config::check::Validator;
+use service::config::values::Number;
+
+use crate::plan::ScrubRules;
+
+const DAY_S: f64 = 86_400.0;
+
+/// How often the whole archive is re-read.
+pub fn scrub_interval(section: &str, days: Option<Number>, check: &mut Validator) -> ScrubRules {
+    let days = check.number(&format!("{section}.scrub_days"), days, defaults::SCRUB_DAYS_RANGE);
+    let days = days.unwrap_or(defaults::SCRUB_DAYS).max(0.0);
+    let period = Some(Duration::from_secs_f64(days * DAY_S)).filter(|period| !period.is_zero());
+    ScrubRules { period, rate_max: defaults::SCRUB_RATE_MAX }
+}

@@ -1,0 +1,260 @@
+//! Reads a stream's history from its extents: segments that adjoin and have the same state become one recording.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::footage::OtherDevicePeriod;
+use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, UnixMicros, proto};
+
+use super::writer::Writer;
+use crate::coverage::{GapEntry, PrunedFootage, RecordedSegment, StreamHistory, Tombstone};
+use archive::extent::{Extent, ExtentKind};
+use archive::{ArchiveError, ArchiveReader, LedgerRecord, Result, in_ranges};
+
+/// An entry at which a recording begins, whatever the state of its predecessor.
+pub(crate) type Border = (LedgerId, u64);
+
+/// What is known besides the history.
+pub(crate) struct Besides {
+    /// The runs that are a standby's.
+    pub(crate) standbys: BTreeSet<OriginId>,
+    /// The entries whose footage is damaged or on a missing disk.
+    pub(crate) unreadable: Vec<Tombstone>,
+    pub(crate) other_devices: Vec<OtherDevicePeriod>,
+}
+
+/// Adds the recordings, gaps and deletions in `from..to`.
+pub(crate) fn read(
+    archive: &ArchiveReader,
+    (site, stream): (&SiteId, &StreamId),
+    (from, to): (UnixMicros, UnixMicros),
+    borders: &[Border],
+    history: &mut StreamHistory,
+) -> Result<Besides> {
+    // Records first: then footage that they call deleted has its tombstone among the extents.
+    let records =
+        BTreeMap::from_iter(archive.map_stream_ledgers((site, stream), |ledger, record| {
+            Some((ledger.origin, LedgerState::of(record)))
+        }));
+    let extents = match records.values().all(|record| record.has_extents) {
+        true => archive.extents((site, stream), (from, to))?,
+        false => archive.entries_as_extents((site, stream), (from, to))?,
+    };
+    let mut footage: BTreeMap<OriginId, Vec<_>> = BTreeMap::new();
+    let mut other_devices = Vec::new();
+    for (origin, extent) in extents {
+        let Some(record) = records.get(&origin) else { continue };
+        match extent.kind {
+            Some(ExtentKind::Segments(number)) if !extent.pruned => {
+                let other = extent.other_device.as_deref();
+                other_devices
+                    .extend(other.map(|other| OtherDevicePeriod::of(other, extent.start(), extent.end())));
+                footage.entry(origin).or_default().push((SegmentNumber(number), extent));
+            }
+            _ => add(history, LedgerId { origin, stream: stream.clone() }, record, extent),
+        }
+    }
+    let mut unreadable = Vec::new();
+    for (origin, extents) in footage {
+        let ledger = LedgerId { origin, stream: stream.clone() };
+        let Some(record) = records[&origin].record.as_deref() else { continue };
+        let mut boundaries = boundaries(&ledger, record, history);
+        boundaries.extend(borders.iter().filter(|(of, _)| *of == ledger).map(|(_, seq)| seq));
+        let seqs = record.damaged().union(&record.away());
+        if !seqs.is_empty() {
+            let (ledger, cause) = (ledger.clone(), proto::GapCause::Unspecified);
+            unreadable.push(Tombstone { ledger, seqs, start: from, end: to, cause });
+        }
+        let mut splitter = ExtentSplitter { archive, ledger, record, boundaries, pruned: record.pruned() };
+        history.recordings.extend(splitter.split_all(&extents, (from, to))?);
+    }
+    let standbys = records.into_iter().filter(|(_, record)| record.by_standby).map(|(origin, _)| origin);
+    Ok(Besides { standbys: standbys.collect(), unreadable, other_devices })
+}
+
+/// Adds what is known of pruned entries to a history that was read from the remaining ones.
+pub(crate) fn add_pruned(
+    archive: &ArchiveReader,
+    (site, stream): (&SiteId, &StreamId),
+    range: (UnixMicros, UnixMicros),
+    history: &mut StreamHistory,
+) -> Result<()> {
+    for (origin, extent) in archive.extents((site, stream), range)?.into_iter().filter(|(_, one)| one.pruned)
+    {
+        let ledger = LedgerId { origin, stream: stream.clone() };
+        if let Some(record) = archive.ledger(&ledger) {
+            add(history, ledger, &LedgerState::of(&record), extent);
+        }
+    }
+    history.card_gaps.sort_by_key(|gap| gap.start);
+    Ok(())
+}
+
+/// What a timeline needs of a ledger's record. Of the many runs of past years that is little.
+struct LedgerState {
+    has_extents: bool,
+    by_site: bool,
+    by_standby: bool,
+    is_recorded_here: bool,
+    acked_ranges: Vec<proto::Range>,
+    /// Unless all entries are pruned.
+    record: Option<Box<LedgerRecord>>,
+}
+
+impl LedgerState {
+    fn of(record: &LedgerRecord) -> Self {
+        Self {
+            has_extents: record.has_extents(),
+            by_site: record.is_recorded_by_site(),
+            by_standby: record.is_recorded_by_standby(),
+            is_recorded_here: record.is_from_local_standby(),
+            acked_ranges: record.acked_ranges.clone(),
+            record: (!record.is_wholly_pruned()).then(|| Box::new(record.clone())),
+        }
+    }
+}
+
+/// Adds a gap, a deletion, or segments that are pruned.
+fn add(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerState, extent: Extent) {
+    let (seqs, start, end, by_site) = (extent.seqs(), extent.start(), extent.end(), record.by_site);
+    let writer = Writer::of(ledger.origin, record.is_recorded_here);
+    match extent.kind {
+        Some(ExtentKind::Segments(_)) => {
+            let acked = in_ranges(&record.acked_ranges, Seq(seqs.start));
+            history.pruned.push(PrunedFootage { ledger, seqs, start, end, acked, by_site });
+        }
+        Some(ExtentKind::Gap(gap)) => {
+            writer.add_gap(history, GapEntry { start, end, cause: gap.cause(), detail: gap.detail, by_site });
+        }
+        Some(ExtentKind::Deletion(deleted)) => {
+            let Ok(ledger) = LedgerId::from_proto(deleted.ledger.as_ref()) else { return };
+            let seqs = RangeSet::from_proto(&deleted.seqs);
+            writer.add_tombstone(history, Tombstone { ledger, seqs, start, end, cause: deleted.cause() });
+        }
+        None => {}
+    }
+}
+
+/// The entries whose state may differ from that of their predecessor.
+fn boundaries(ledger: &LedgerId, record: &LedgerRecord, history: &StreamHistory) -> BTreeSet<u64> {
+    let LedgerRecord { held_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges, .. } = record;
+    let states = [held_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges].into_iter().flatten();
+    let tombstones = history.gone.iter().chain(&history.gone_at_partner);
+    let deleted = tombstones.filter(|one| one.ledger == *ledger).flat_map(|one| one.seqs.iter());
+    let ranges = states.map(|range| range.start..range.end).chain(deleted);
+    ranges.flat_map(|range| [range.start, range.end]).chain([record.next]).collect()
+}
+
+/// Splits the extents of one ledger where the state of their segments changes, reading one entry for each change.
+struct ExtentSplitter<'a> {
+    archive: &'a ArchiveReader,
+    ledger: LedgerId,
+    record: &'a LedgerRecord,
+    boundaries: BTreeSet<u64>,
+    /// These have extents of their own.
+    pruned: RangeSet,
+}
+
+#[derive(Clone, Copy)]
+struct SegmentAt {
+    seq: Seq,
+    number: SegmentNumber,
+    start: UnixMicros,
+    end: UnixMicros,
+}
+
+impl ExtentSplitter<'_> {
+    fn split_all(
+        &mut self,
+        extents: &[(SegmentNumber, Extent)],
+        range: (UnixMicros, UnixMicros),
+    ) -> Result<Vec<RecordedSegment>> {
+        loop {
+            let mut recordings = Vec::new();
+            let split = extents
+                .iter()
+                .try_for_each(|(first, extent)| self.split(extent, *first, range, &mut recordings));
+            let Err(error) = split else { return Ok(recordings) };
+            // Entries may have been pruned since the record was read.
+            let pruned = self.archive.pruned_by_now(&self.ledger)?;
+            if pruned == self.pruned {
+                return Err(error);
+            }
+            self.pruned = pruned;
+        }
+    }
+
+    fn split(
+        &self,
+        extent: &Extent,
+        first: SegmentNumber,
+        (from, to): (UnixMicros, UnixMicros),
+        recordings: &mut Vec<RecordedSegment>,
+    ) -> Result<()> {
+        for part in RangeSet::from(extent.seqs()).difference(&self.pruned).iter() {
+            let mut next = match part.start == extent.first_seq {
+                true => Some(SegmentAt {
+                    seq: Seq(part.start),
+                    number: first,
+                    start: extent.start(),
+                    end: extent.end(),
+                }),
+                false => self.first_segment(part.clone())?,
+            };
+            let last =
+                (part.end <= extent.last_seq).then(|| self.first_segment(part.clone().rev())).transpose()?;
+            let part_end = last.flatten().map_or(extent.end(), |last| last.end);
+            // The extent may have grown since the record was read.
+            while let Some(SegmentAt { seq, number, start, .. }) =
+                next.filter(|next| next.seq.0 < self.record.next && next.start < to)
+            {
+                let boundary = self.boundaries.range(seq.0 + 1..).next();
+                next = boundary.map(|seq| self.first_segment(*seq..part.end)).transpose()?.flatten();
+                let end = next.map_or(part_end, |next| next.start);
+                if end > from || start >= from {
+                    recordings.push(self.recording(seq, number, (start, end)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn first_segment(&self, seqs: impl Iterator<Item = u64>) -> Result<Option<SegmentAt>> {
+        for seq in seqs.map(Seq) {
+            let missing =
+                || ArchiveError::Damaged(format!("{} entry {seq}", self.ledger), "it is missing".into());
+            if let Some(segment) = self.archive.entry(&self.ledger, seq)?.ok_or_else(missing)?.segment() {
+                let (start, end) = (UnixMicros(segment.start_us), UnixMicros(segment.end_us));
+                return Ok(Some(SegmentAt { seq, number: SegmentNumber(segment.number), start, end }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn recording(
+        &self,
+        seq: Seq,
+        segment: SegmentNumber,
+        (start, end): (UnixMicros, UnixMicros),
+    ) -> RecordedSegment {
+        let record = self.record;
+        let [held, damaged, gone] = [&record.held_ranges, &record.damaged_ranges, &record.gone_ranges]
+            .map(|seqs| in_ranges(seqs, seq));
+        RecordedSegment {
+            ledger: self.ledger.clone(),
+            seq,
+            segment,
+            start,
+            end,
+            held,
+            damaged,
+            gone,
+            away: in_ranges(&record.away_ranges, seq),
+            acked: in_ranges(&record.acked_ranges, seq),
+            missing: record.ended && !held && !damaged && !gone,
+            by_site: record.is_recorded_by_site(),
+            // These only choose among recordings with the same state.
+            received: None,
+            clock_checked: true,
+        }
+    }
+}

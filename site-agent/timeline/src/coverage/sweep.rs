@@ -1,0 +1,441 @@
+//! Merges recordings: goes through all times at which something begins or ends, and selects the best
+//! recording between each two of them.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use wire::{LedgerId, OriginKind, ReplicationMode, UnixMicros};
+
+use super::deletions::{DeletedEntries, deletions_of_pruned};
+use super::explain::{GapExplainer, add_card_details};
+use super::losses::{WITH_SITES_DISK, or_lost};
+use super::precedence::Precedence;
+use super::{
+    ENTRY_DELAY_MAX, GapCause, GapEntry, PrunedFootage, RecordedSegment, RecordingCompleteness, Span,
+    SpanKind, StreamHistory, Tombstone, Viewpoint,
+};
+
+/// The kind of a candidate. The first one is preferred.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum CandidateKind {
+    Held,
+    Tail,
+    /// Here, from the camera's card.
+    Card,
+    Arriving,
+    /// A partner has it, and sends it only if it is needed.
+    AtPartner,
+    /// Recorded and lost, according to the state of single entries.
+    Lost,
+    /// Recorded and gone so long ago that its entry was pruned, and no deletion is known.
+    Pruned,
+    Gap,
+    /// Recorded and lost, according to an entry about a range of time.
+    GoneSpan,
+    /// A recorder wasn't supposed to record, which is the weakest explanation.
+    Absence,
+}
+
+/// Something that could be shown.
+struct Candidate<'a> {
+    start: UnixMicros,
+    end: UnixMicros,
+    class: CandidateKind,
+    /// Among explanations of a gap, that of the site's own recorder is preferred.
+    by_site: bool,
+    precedence: Precedence,
+    /// When this archive learned of it, if it was written by the site's own recorder, preceded by whether
+    /// its clock was never compared with the hub's.
+    own: Option<(bool, UnixMicros)>,
+    ledger: Option<LedgerId>,
+    /// Its position in the ledger, or 0, preceded by whether its clock was never compared with the hub's.
+    seq: (bool, u64),
+    what: SpanKind,
+    /// The entry, if others may have a better explanation ([`GapEntry::is_absence`]).
+    absence: Option<&'a GapEntry>,
+}
+
+/// The least is preferred, whatever was shown before.
+type Rank = (CandidateKind, Option<(bool, (u8, GapCause))>, OriginKind, Precedence);
+
+impl Candidate<'_> {
+    fn rank(&self) -> Rank {
+        // Unlike the choice of a recording, a cause must not depend on where the range or an entry begins.
+        let cause = self.what.reason().0.map(|cause| (!self.by_site, cause_rank(cause)));
+        (self.class, cause, self.what.origin_kind(), self.precedence)
+    }
+}
+
+/// The timeline of `from..to`. The spans are in order and cover the range exactly.
+pub fn coverage_spans(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec<Span> {
+    let mut candidates = candidates(known);
+    candidates
+        .retain(|candidate| candidate.start < candidate.end && candidate.start < to && candidate.end > from);
+    candidates.sort_by(|a, b| (a.start, a.class, &a.ledger).cmp(&(b.start, b.class, &b.ledger)));
+    let explainer = GapExplainer::new(known);
+    let mut sweep = Sweep { candidates: &candidates, ..Sweep::default() };
+    let mut spans: Vec<Span> = Vec::new();
+    let points: Vec<_> = points(known, &candidates, from, to).into_iter().collect();
+    for pair in points.windows(2) {
+        let (start, end) = (pair[0], pair[1]);
+        let what = match sweep.best(start) {
+            Some(Candidate { absence: Some(entry), .. }) => explainer.explain_absence(entry, start),
+            Some(candidate) => candidate.what.clone(),
+            None => explainer.explain(start),
+        };
+        let what = or_lost(what, known, start);
+        match spans.last_mut() {
+            Some(last) if last.what == what => last.end = end,
+            _ => spans.push(Span { start, end, what }),
+        }
+    }
+    add_card_details(&mut spans, &known.card_gaps);
+    spans
+}
+
+/// The times at which something may change.
+fn points(
+    known: &StreamHistory,
+    candidates: &[Candidate<'_>],
+    from: UnixMicros,
+    to: UnixMicros,
+) -> BTreeSet<UnixMicros> {
+    let runs = known.runs.iter().flat_map(|run| [run.opened, run.last]);
+    let mut points: BTreeSet<_> = candidates
+        .iter()
+        .flat_map(|candidate| [candidate.start, candidate.end])
+        .chain(runs)
+        .chain(known.runs_without.iter().copied())
+        .chain(known.unrecorded.iter().map(|(since, ..)| *since))
+        .chain(known.losses.periods.iter().flat_map(|lost| [lost.start, lost.end]))
+        .chain([known.now, known.now - ENTRY_DELAY_MAX])
+        .filter(|point| (from..to).contains(point))
+        .collect();
+    if from < to {
+        points.extend([from, to]);
+    }
+    points
+}
+
+/// Explanations of gaps that have begun, the best first. Any number of them may overlap.
+#[derive(Default)]
+struct Explanations(BTreeSet<Explanation>);
+
+/// What orders it, its end, and its place among the candidates.
+type Explanation = (Rank, (bool, u64), Reverse<UnixMicros>, usize);
+
+impl Explanations {
+    fn best(&mut self, now: UnixMicros) -> Option<usize> {
+        while self.0.first()?.2.0 <= now {
+            self.0.pop_first();
+        }
+        self.0.first().map(|(.., index)| *index)
+    }
+}
+
+#[derive(Default)]
+struct Sweep<'a> {
+    candidates: &'a [Candidate<'a>],
+    /// The number of candidates that have begun.
+    entered: usize,
+    /// The recordings among them that haven't ended.
+    active: Vec<usize>,
+    explanations: Explanations,
+    explanations_by_ledger: BTreeMap<&'a LedgerId, Explanations>,
+    /// The candidate that was shown last.
+    shown: Option<usize>,
+    /// The ledger of the recording that was shown last.
+    running: Option<&'a LedgerId>,
+}
+
+impl<'a> Sweep<'a> {
+    /// The best candidate at `now`, which must not decrease.
+    fn best(&mut self, now: UnixMicros) -> Option<&'a Candidate<'a>> {
+        let candidates = self.candidates;
+        while let Some(next) = candidates.get(self.entered).filter(|next| next.start <= now) {
+            self.enter(next);
+        }
+        self.active.retain(|index| candidates[*index].end > now);
+        let (shown, running) = (self.shown, self.running);
+        let later = self.later_of_one_recorder();
+        // No other explanation can win.
+        let explanations = [
+            shown.filter(|index| {
+                candidates[*index].class >= CandidateKind::Lost && candidates[*index].end > now
+            }),
+            running.and_then(|ledger| self.explanations_by_ledger.get_mut(ledger)?.best(now)),
+            self.explanations.best(now),
+        ];
+        let recordings = self.active.iter().copied().filter(|index| !later.contains(index));
+        self.shown = recordings.chain(explanations.into_iter().flatten()).min_by_key(|index| {
+            let candidate = &candidates[*index];
+            let continues = shown == Some(*index);
+            let same_ledger = running.is_some() && candidate.ledger.as_ref() == running;
+            // If a clock was set back, a ledger has two recordings of the same time. The first one
+            // continues.
+            let place = if same_ledger { candidate.seq } else { (false, 0) };
+            (candidate.rank(), !continues, !same_ledger, place, Reverse(candidate.end), *index)
+        });
+        let best = candidates.get(self.shown?)?;
+        if best.class < CandidateKind::Lost {
+            self.running = best.ledger.as_ref();
+        }
+        Some(best)
+    }
+
+    fn enter(&mut self, next: &'a Candidate<'a>) {
+        let index = self.entered;
+        self.entered += 1;
+        if next.class < CandidateKind::Lost {
+            return self.active.push(index);
+        }
+        let key = |place| (next.rank(), place, Reverse(next.end), index);
+        self.explanations.0.insert(key((false, 0)));
+        if let Some(ledger) = &next.ledger {
+            self.explanations_by_ledger.entry(ledger).or_default().0.insert(key(next.seq));
+        }
+    }
+
+    /// A site has only one recorder. If different runs have recordings of the same time, the first counts,
+    /// even if the other arrived soon after.
+    fn later_of_one_recorder(&self) -> Vec<usize> {
+        let active = || self.active.iter().map(|index| (*index, &self.candidates[*index]));
+        let Some(class) = active().map(|(_, candidate)| candidate.class).min() else { return Vec::new() };
+        let order = |candidate: &Candidate<'_>| Some((candidate.precedence, candidate.own?));
+        let own = || active().filter(|(_, one)| one.class == class && one.own.is_some());
+        let Some((_, first)) = own().min_by_key(|(_, one)| order(one)) else { return Vec::new() };
+        own()
+            .filter(|(_, one)| one.ledger != first.ledger && order(one) > order(first))
+            .map(|(index, _)| index)
+            .collect()
+    }
+}
+
+fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
+    let deletions = [&known.gone, &known.gone_at_partner].map(|all| DeletedEntries::of(all));
+    let segments = known.recordings.iter().filter_map(|recording| {
+        let (class, what) = state_of(known, &deletions, recording)?;
+        let (start, end) = (recording.start, visible_end(recording.start, recording.end));
+        let (precedence, unchecked) = (recording.precedence(), !recording.clock_checked);
+        let seq = (unchecked, recording.seq.0);
+        let own =
+            recording.received.filter(|_| recording.is_live_at_site()).map(|received| (unchecked, received));
+        let ledger = Some(recording.ledger.clone());
+        let by_site = recording.by_site;
+        Some(Candidate { start, end, class, by_site, precedence, own, ledger, seq, what, absence: None })
+    });
+    let tails = known.tails.iter().map(|tail| Candidate {
+        start: tail.start,
+        end: visible_end(tail.start, tail.end),
+        class: CandidateKind::Tail,
+        by_site: false,
+        precedence: Precedence::Prompt,
+        own: None,
+        ledger: Some(tail.ledger.clone()),
+        seq: (false, 0),
+        what: SpanKind::Recorded {
+            ledger: tail.ledger.clone(),
+            seq: None,
+            segment: tail.segment,
+            place: RecordingCompleteness::Tail,
+            acked: false,
+        },
+        absence: None,
+    });
+    let gaps = known.gaps.iter().map(|gap| Candidate {
+        start: gap.start,
+        end: gap.end,
+        class: if gap.is_absence() { CandidateKind::Absence } else { CandidateKind::Gap },
+        by_site: gap.by_site,
+        precedence: Precedence::Prompt,
+        own: None,
+        ledger: None,
+        seq: (false, 0),
+        what: SpanKind::Gap { cause: gap.cause, detail: gap.detail.clone() },
+        absence: gap.is_absence().then_some(gap),
+    });
+    let gone = known.gone.iter().map(|gone| Candidate {
+        start: gone.start,
+        end: gone.end,
+        class: CandidateKind::GoneSpan,
+        by_site: false,
+        precedence: Precedence::Prompt,
+        own: None,
+        ledger: None,
+        seq: (false, 0),
+        what: SpanKind::Gap { cause: gone.cause, detail: "deleted".to_owned() },
+        absence: None,
+    });
+    let pruned = known.pruned.iter().zip(deletions_of_pruned(&known.pruned, &known.gone));
+    let pruned =
+        pruned.flat_map(|(pruned, found)| pruned_candidates(pruned, found.iter().map(|at| &known.gone[*at])));
+    segments.chain(pruned).chain(tails).chain(gaps).chain(gone).collect()
+}
+
+/// The times of single segments are unknown, so each deletion explains as much as its own times cover.
+/// The rest is only said to be no longer stored.
+fn pruned_candidates<'a>(
+    pruned: &PrunedFootage,
+    deletions: impl Iterator<Item = &'a Tombstone>,
+) -> Vec<Candidate<'a>> {
+    let candidate = |class, (start, end): (UnixMicros, UnixMicros), what| Candidate {
+        start: start.max(pruned.start),
+        end: visible_end(start, end).min(visible_end(pruned.start, pruned.end)),
+        class,
+        by_site: pruned.by_site,
+        precedence: Precedence::Prompt,
+        own: None,
+        ledger: Some(pruned.ledger.clone()),
+        seq: (false, pruned.seqs.start),
+        what,
+        absence: None,
+    };
+    let explain = |gone: &Tombstone| {
+        candidate(CandidateKind::Lost, (gone.start, gone.end), deleted(gone.cause, pruned.acked))
+    };
+    let mut candidates: Vec<_> = deletions.map(explain).collect();
+    // What a partner has deleted of its copy explains nothing.
+    let unexplained = (pruned.ledger.origin.kind() != OriginKind::Partner).then(|| {
+        let what = SpanKind::Gap {
+            cause: GapCause::Expired,
+            detail: "recorded, but no longer stored here".to_owned(),
+        };
+        candidate(CandidateKind::Pruned, (pruned.start, pruned.end), what)
+    });
+    candidates.extend(unexplained);
+    candidates
+}
+
+fn deleted(cause: GapCause, acked: bool) -> SpanKind {
+    let detail = match (acked, cause) {
+        (true, GapCause::Expired) => "deleted here; the hub had a copy at that time",
+        _ => "recorded, but deleted or lost",
+    };
+    SpanKind::Gap { cause, detail: detail.to_owned() }
+}
+
+/// `None` for a partner's copy that is neither here nor to be had: the site's own history speaks for that time.
+fn state_of(
+    known: &StreamHistory,
+    [gone, gone_at_partner]: &[DeletedEntries<'_>; 2],
+    recording: &RecordedSegment,
+) -> Option<(CandidateKind, SpanKind)> {
+    let (ledger, seq, kind) = (recording.ledger.clone(), recording.seq, recording.ledger.origin.kind());
+    if recording.held {
+        let class = if kind == OriginKind::Card { CandidateKind::Card } else { CandidateKind::Held };
+        return Some((class, recording.as_recorded()));
+    }
+    let lost =
+        |cause, detail: &str| Some((CandidateKind::Lost, SpanKind::Gap { cause, detail: detail.to_owned() }));
+    let at_site = known.viewpoint == Viewpoint::Recorder;
+    // That the hub's copy has expired says nothing about the one on a missing disk of the site.
+    let is_only_away = at_site && recording.away && !recording.gone;
+    let causes = gone.causes(recording).filter(|cause| !is_only_away || *cause != GapCause::Expired);
+    if let Some(cause) = causes.min_by_key(|cause| cause_rank(*cause)) {
+        return Some((CandidateKind::Lost, deleted(cause, recording.acked)));
+    }
+    if kind == OriginKind::Partner && !recording.damaged {
+        if recording.gone || gone_at_partner.causes(recording).next().is_some() {
+            return None;
+        }
+        let what = match at_site && recording.acked {
+            true => SpanKind::Arriving { ledger, seq, restoring: true },
+            false => {
+                SpanKind::AtSite { ledger, seq, replicate: known.replicate.max(ReplicationMode::OnDemand) }
+            }
+        };
+        return Some((CandidateKind::AtPartner, what));
+    }
+    if known.losses.runs.contains(&ledger.origin) && !recording.damaged {
+        lost(GapCause::DiskLost, WITH_SITES_DISK)
+    } else if known.replicate.stays_at_site() && !at_site {
+        Some((CandidateKind::Arriving, SpanKind::AtSite { ledger, seq, replicate: known.replicate }))
+    } else if recording.away {
+        let detail =
+            "on a disk that is missing; it becomes available when another copy arrives or the disk is back";
+        lost(GapCause::DiskLost, detail)
+    } else if recording.damaged {
+        lost(GapCause::Corrupt, "damaged here; another copy was requested")
+    } else if !at_site || recording.missing {
+        Some((CandidateKind::Arriving, SpanKind::Arriving { ledger, seq, restoring: at_site }))
+    } else if recording.acked && recording.gone {
+        // It isn't fetched because there are other recordings of this time, or because it is too old.
+        lost(GapCause::Expired, "not stored here; the hub had a copy when it was last asked")
+    } else {
+        lost(GapCause::Unspecified, &format!("entry {seq} exists, but its footage is missing"))
+    }
+}
+
+/// The lowest is shown if there are several causes, as when both sides have deleted footage. Routine deletion
+/// doesn't hide a loss.
+fn cause_rank(cause: GapCause) -> (u8, GapCause) {
+    match cause {
+        GapCause::Corrupt => (0, cause),
+        GapCause::Expired => (2, cause),
+        _ => (1, cause),
+    }
+}
+
+/// A connection that breaks after one frame leaves a recording without a duration, which must still be
+/// visible.
+fn visible_end(start: UnixMicros, end: UnixMicros) -> UnixMicros {
+    end.max(start + Duration::from_micros(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use archive::fixtures::ledger;
+
+    #[test]
+    fn deletions_that_all_claim_all_pruned_footage_take_bounded_room() {
+        let (start, end) = (UnixMicros(0), UnixMicros(1_000_000));
+        let pruned = PrunedFootage { ledger: ledger(1), seqs: 0..9, start, end, acked: true, by_site: true };
+        let gone = Tombstone { ledger: ledger(1), seqs: (0..9).into(), start, end, cause: GapCause::Expired };
+        let known = StreamHistory { pruned: vec![pruned; 500], gone: vec![gone; 500], ..Default::default() };
+        let all = candidates(&known);
+        assert!(all.len() < 20_000, "{}", all.len());
+        assert_eq!(all.iter().filter(|one| one.class == CandidateKind::Pruned).count(), 500);
+    }
+
+    /// Comparing each with each would be 10^10 steps, in each of three places.
+    #[test]
+    fn a_hundred_thousand_deletions_that_overlap_in_time_are_all_explained() {
+        const COUNT: i64 = 100_000;
+        let mut known = StreamHistory::default();
+        for at in 0..COUNT {
+            let (seq, start, end) = (2 * at as u64, UnixMicros(2 * at), UnixMicros(2 * at + 1));
+            let seqs = seq..seq + 1;
+            known.pruned.push(PrunedFootage {
+                ledger: ledger(1),
+                seqs,
+                start,
+                end,
+                acked: false,
+                by_site: true,
+            });
+            known.recordings.push(RecordedSegment {
+                ledger: ledger(1),
+                seq: wire::Seq(seq + 1),
+                segment: wire::SegmentNumber(seq + 1),
+                start: end,
+                end: UnixMicros(end.0 + 1),
+                held: false,
+                damaged: false,
+                away: false,
+                acked: false,
+                missing: false,
+                gone: true,
+                received: None,
+                by_site: true,
+                clock_checked: true,
+            });
+            let (seqs, end) = ((seq..seq + 2).into(), UnixMicros(2 * COUNT));
+            known.gone.push(Tombstone { ledger: ledger(1), seqs, start, end, cause: GapCause::Corrupt });
+        }
+        let (start, end) = (UnixMicros(0), UnixMicros(2 * COUNT));
+        let what = deleted(GapCause::Corrupt, false);
+        assert_eq!(coverage_spans(&known, start, end), [Span { start, end, what }]);
+    }
+}

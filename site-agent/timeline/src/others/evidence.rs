@@ -1,0 +1,66 @@
+//! What an export needs beside the footage, from whichever archive has it.
+
+use std::collections::BTreeMap;
+
+use wire::chain::ChainHead;
+use wire::entry::Entry;
+use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, proto};
+
+use super::questions::{About, EventQuery, GAP_ENTRIES_MAX, SentEntry};
+use super::{OtherArchives, Period};
+use archive::{ArchiveReader, ChainedEntry, Result, better_receipt, span_of};
+
+impl OtherArchives {
+    /// The receipt of a segment. A node that has only learned of it later has a later one than the node with its footage.
+    pub fn receipt(
+        &self,
+        own: &ArchiveReader,
+        ledger: &LedgerId,
+        seq: Seq,
+        entry: &Entry,
+    ) -> Result<Option<proto::Receipt>> {
+        let ours = own.receipt(ledger, seq)?;
+        let Some(segment) = entry.segment().filter(|_| !own.holds(ledger, seq)) else { return Ok(ours) };
+        let other = self.segment(ledger, SegmentNumber(segment.number))?;
+        let theirs =
+            other.filter(|other| other.seq == seq && other.entry == *entry).and_then(|other| other.receipt);
+        Ok(better_receipt(entry, ours, theirs))
+    }
+
+    /// The signed gaps and deletions that overlap with the range, by their start: the first 4,096. An archive that doesn't answer
+    /// adds none.
+    pub fn gap_entries(
+        &self,
+        own: &ArchiveReader,
+        (site, stream): (&SiteId, &StreamId),
+        range: Period,
+    ) -> Result<Vec<ChainedEntry>> {
+        // A release that knows nothing of `gaps` answers with no events.
+        let query = EventQuery { stream: stream.clone(), range, kind: String::new(), limit: 0 };
+        let ask = || About::Events { query: query.clone(), gaps: true };
+        let sent = self.0.archives.iter().flat_map(|archive| archive.entries(ask())).flatten();
+        let ours = own.signed_gaps((site, stream), range, GAP_ENTRIES_MAX)?;
+        let mut found = BTreeMap::<_, ChainedEntry>::new();
+        for gap in ours.into_iter().chain(sent.filter_map(|sent| chained(stream, sent))) {
+            let key = (span_of(&gap.entry), gap.ledger.origin, gap.seq);
+            match found.get_mut(&key) {
+                Some(known) if known.entry == gap.entry => {
+                    known.receipt = better_receipt(&gap.entry, known.receipt.take(), gap.receipt);
+                }
+                Some(_) => {}
+                None => drop(found.insert(key, gap)),
+            }
+        }
+        Ok(found.into_values().take(GAP_ENTRIES_MAX).collect())
+    }
+}
+
+fn chained(stream: &StreamId, sent: SentEntry) -> Option<ChainedEntry> {
+    Some(ChainedEntry {
+        ledger: LedgerId { origin: OriginId::from_bytes(&sent.origin).ok()?, stream: stream.clone() },
+        seq: Seq(sent.seq),
+        entry: Entry::decode_stored(sent.entry).ok()?,
+        head_before: ChainHead::from_bytes(&sent.head_before)?,
+        receipt: sent.receipt,
+    })
+}

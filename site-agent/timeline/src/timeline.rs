@@ -1,0 +1,251 @@
+//! Collects from the archive what is needed to calculate a stream's timeline.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::footage::OtherDevicePeriod;
+use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros};
+
+use crate::coverage::{
+    RecordedSegment, RecordingCompleteness, RecordingOverlap, Span, SpanKind, StreamHistory, UnseenPeriod,
+    conflicts, coverage_spans, mark_unseen, with_bursts,
+};
+use archive::unfinished::UnfinishedSegments;
+use archive::{ArchiveReader, DoubtedFootage, Result};
+
+use crate::condensed;
+use crate::doubted::MisdatedFootage;
+use crate::facts::{Detail, FactsQuery, StreamFacts, TimelineContext};
+use crate::recorders::{Recorders, RunFootage};
+use crate::runs::SiteRunIndex;
+
+#[derive(Clone, Debug)]
+pub struct Timeline {
+    /// They are in order and cover the range exactly.
+    pub spans: Vec<Span>,
+    /// Segments that are here but not shown, because others cover the same time: from a second recorder, or
+    /// after the clock was set back.
+    pub hidden: usize,
+    /// Times for which the site's own recorder has two recordings.
+    pub conflicts: Vec<RecordingOverlap>,
+    /// Times at which frames of the camera were lost. The picture may be damaged until the next keyframe.
+    pub frames_lost: Vec<(UnixMicros, UnixMicros)>,
+    /// How far the recording machine's clock was ahead of the times in the entries, if it was wrong.
+    pub clock_offsets: BTreeMap<(LedgerId, Seq), i64>,
+    hidden_bursts: Vec<RecordedSegment>,
+    basis: Basis,
+}
+
+/// What a timeline is calculated from.
+#[derive(Clone)]
+struct Basis {
+    known: StreamHistory,
+    range: (UnixMicros, UnixMicros),
+    unseen: Vec<UnseenPeriod>,
+    recorders: Recorders,
+    damage: Damage,
+    other_devices: Vec<OtherDevicePeriod>,
+    doubted: Vec<DoubtedFootage>,
+    /// Of the segments from a card.
+    time_errors: BTreeMap<(LedgerId, Seq), u32>,
+}
+
+/// Without the history, which is long and differs between archives that show the same.
+impl std::fmt::Debug for Basis {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Basis").field("time_errors", &self.time_errors).finish_non_exhaustive()
+    }
+}
+
+/// The timeline of `from..to`, by one archive alone.
+pub fn timeline(
+    archive: &ArchiveReader,
+    tails: &dyn UnfinishedSegments,
+    (site, stream): (&SiteId, &StreamId),
+    range: (UnixMicros, UnixMicros),
+    context: TimelineContext,
+) -> Result<Timeline> {
+    let query = FactsQuery::new(stream, range, Detail::Segments, &context);
+    let facts = StreamFacts::read(&SiteRunIndex::of(archive, site), tails, site, &query)?;
+    Ok(Timeline::of(facts, &[], range, context))
+}
+
+/// The recordings, gaps and deletions in a range. Adjoining segments with the same state are one recording, so months are cheap.
+pub fn condensed_history(
+    archive: &ArchiveReader,
+    stream: (&SiteId, &StreamId),
+    range: (UnixMicros, UnixMicros),
+) -> Result<StreamHistory> {
+    let mut history = StreamHistory::default();
+    condensed::read(archive, stream, range, &[], &mut history)?;
+    Ok(history)
+}
+
+impl Timeline {
+    pub(crate) fn of(
+        mut facts: StreamFacts,
+        unseen: &[UnseenPeriod],
+        range: (UnixMicros, UnixMicros),
+        context: TimelineContext,
+    ) -> Self {
+        let (mut damage, mut clock_offsets) = (Damage::new(), BTreeMap::new());
+        let mut time_errors = BTreeMap::new();
+        let mut recorders =
+            Recorders { standbys: std::mem::take(&mut facts.standbys), ..Recorders::default() };
+        for note in std::mem::take(&mut facts.notes) {
+            let key = (note.ledger, note.seq);
+            clock_offsets.extend(note.clock_offset_us.map(|offset| (key.clone(), offset)));
+            time_errors.extend(note.time_error_us.map(|error| (key.clone(), error)));
+            recorders.moved.extend(note.recorded_by.map(|run| (key.clone(), run)));
+            recorders.salvaged.extend(note.is_salvage.then(|| key.clone()));
+            damage.insert(key, note.frames_lost);
+        }
+        let doubted = facts.doubted.clone();
+        let other_devices = OtherDevicePeriod::joined(std::mem::take(&mut facts.other_devices), range);
+        let (known, unseen) = (context.history(facts), unseen.to_vec());
+        Self::calculate(
+            Basis { known, range, unseen, recorders, damage, doubted, other_devices, time_errors },
+            clock_offsets,
+        )
+    }
+
+    fn calculate(basis: Basis, clock_offsets: BTreeMap<(LedgerId, Seq), i64>) -> Self {
+        let (known, (from, to)) = (&basis.known, basis.range);
+        let spans = mark_unseen(coverage_spans(known, from, to), &basis.unseen);
+        let (bursts, hidden): (Vec<_>, Vec<_>) =
+            hidden(known, &spans).into_iter().partition(|one| one.is_burst());
+        let (hidden, hidden_bursts) = (hidden.len(), bursts.into_iter().cloned().collect());
+        let conflicts = conflicts(known, from, to);
+        let frames_lost = frames_lost(&basis.damage, &spans);
+        Self { spans, hidden, conflicts, frames_lost, clock_offsets, hidden_bursts, basis }
+    }
+
+    /// Where it has a gap, these periods are elsewhere.
+    pub(crate) fn with_gaps_filled_by(mut self, periods: &[UnseenPeriod]) -> Self {
+        let gaps = || self.spans.iter().filter(|span| matches!(span.what, SpanKind::Gap { .. }));
+        let in_gaps = periods.iter().flat_map(|period| {
+            let overlapping = gaps().filter(|gap| gap.start < period.end && period.start < gap.end);
+            overlapping.map(|gap| UnseenPeriod {
+                start: gap.start.max(period.start),
+                end: gap.end.min(period.end),
+                detail: period.detail.clone(),
+            })
+        });
+        let filled: Vec<_> = in_gaps.collect();
+        if filled.is_empty() {
+            return self;
+        }
+        self.basis.unseen.extend(filled);
+        Self::calculate(self.basis, self.clock_offsets)
+    }
+
+    /// The times for which a recorder has had pictures from another device than the camera.
+    pub fn other_devices(&self) -> &[OtherDevicePeriod] {
+        &self.basis.other_devices
+    }
+
+    /// Every run that has recorded a part of the range, also if its footage isn't shown.
+    pub fn runs(&self) -> Vec<RunFootage> {
+        self.basis.recorders.runs(&self.basis.known, self.basis.range)
+    }
+
+    /// The timeline with the footage of these runs alone.
+    #[must_use]
+    pub fn of_runs(self, chosen: &BTreeSet<OriginId>) -> Self {
+        let mut basis = self.basis;
+        basis.recorders.keep_only(&mut basis.known, chosen);
+        Self::calculate(basis, self.clock_offsets)
+    }
+
+    /// The footage whose times are wrong or may be, and that is stored under the range or may have been recorded in it.
+    pub fn doubted(&self) -> &[DoubtedFootage] {
+        &self.basis.doubted
+    }
+
+    /// Footage that was recorded in its range and is stored under another time, preferably such as fills a gap.
+    pub fn misdated(&self) -> Option<MisdatedFootage> {
+        MisdatedFootage::first(&self.basis.doubted, &self.spans, self.basis.range)
+    }
+
+    /// All footage that was recorded in its gaps and is stored under other times, in the order of true time.
+    pub fn misdated_in_gaps(&self) -> Vec<MisdatedFootage> {
+        MisdatedFootage::in_gaps(&self.basis.doubted, &self.spans)
+    }
+
+    /// The timeline with this footage alone.
+    #[must_use]
+    pub fn of_misdated(self, footage: &MisdatedFootage) -> Self {
+        let mut basis = self.basis;
+        basis.known.recordings.retain(|one| footage.contains(one.ledger.origin, one.seq));
+        basis.known.tails.clear();
+        Self::calculate(basis, self.clock_offsets)
+    }
+
+    /// By how much the times of a card's footage in `start..end` may be wrong. `None` if there is none.
+    pub fn time_error_us(&self, start: UnixMicros, end: UnixMicros) -> Option<u32> {
+        let spans = self.spans.iter().skip(self.spans.partition_point(|span| span.end <= start));
+        let error = |span: &Span| match &span.what {
+            SpanKind::Recorded { ledger, seq: Some(seq), .. }
+            | SpanKind::Arriving { ledger, seq, .. }
+            | SpanKind::AtSite { ledger, seq, .. } => {
+                self.basis.time_errors.get(&(ledger.clone(), *seq)).copied()
+            }
+            _ => None,
+        };
+        spans.take_while(|span| span.start < end).filter_map(error).max()
+    }
+
+    /// The spans, and an empty one for each segment whose frames all arrived at once and that another has displaced.
+    pub fn spans_to_play(&self) -> Vec<Span> {
+        with_bursts(self.spans.clone(), &self.hidden_bursts)
+    }
+
+    /// Where a part of the range is, if that can't be asked: for example "on hub-1, which is down".
+    pub fn elsewhere(&self) -> Option<&str> {
+        self.spans.iter().find_map(|span| match &span.what {
+            SpanKind::Elsewhere { detail } => Some(detail.as_str()),
+            _ => None,
+        })
+    }
+
+    /// The same for the finished form of a segment that is unfinished here, which the spans don't tell.
+    pub fn finished_elsewhere(&self) -> Option<&str> {
+        let is_tail =
+            |span: &&Span| matches!(span.what, SpanKind::Recorded { place: RecordingCompleteness::Tail, .. });
+        let mut tails = self.spans.iter().filter(is_tail);
+        let period = tails.find_map(|tail| {
+            self.basis.unseen.iter().find(|period| period.start < tail.end && tail.start < period.end)
+        });
+        period.map(|period| period.detail.as_str())
+    }
+}
+
+/// Times at which frames were lost, by segment.
+type Damage = BTreeMap<(LedgerId, Seq), Vec<(UnixMicros, UnixMicros)>>;
+
+/// The lost frames in footage that is shown. Adjacent times are merged.
+fn frames_lost(damage: &Damage, spans: &[Span]) -> Vec<(UnixMicros, UnixMicros)> {
+    let mut times: Vec<(UnixMicros, UnixMicros)> = Vec::new();
+    for span in spans {
+        let SpanKind::Recorded { ledger, seq: Some(seq), .. } = &span.what else { continue };
+        for (start, end) in damage.get(&(ledger.clone(), *seq)).into_iter().flatten() {
+            let (start, end) = ((*start).max(span.start), (*end).min(span.end));
+            match times.last_mut() {
+                _ if start >= end => {}
+                Some(last) if last.1 >= start => last.1 = end,
+                _ => times.push((start, end)),
+            }
+        }
+    }
+    times
+}
+
+fn hidden<'a>(known: &'a StreamHistory, spans: &[Span]) -> Vec<&'a RecordedSegment> {
+    let shown: BTreeSet<_> = spans
+        .iter()
+        .filter_map(|span| match &span.what {
+            SpanKind::Recorded { ledger, seq: Some(seq), .. } => Some((ledger, *seq)),
+            _ => None,
+        })
+        .collect();
+    known.recordings.iter().filter(|one| one.held && !shown.contains(&(&one.ledger, one.seq))).collect()
+}
