@@ -189,8 +189,9 @@ async fn probe_continuously<I>(
         if gives_way {
             prober.disconnect();
         }
-        held =
-            prober.is_connected().then(|| held.take().unwrap_or_else(|| device.hold(ConnectionUse::Probe)));
+        held = prober
+            .is_connected()
+            .then(|| held.take().unwrap_or_else(|| device.track_connection(ConnectionUse::Probe)));
         if (gives_way || outcome == ProbeOutcome::HungUp)
             && device.has(ConnectionUse::Session)
             && tokio::time::timeout(TIMEOUT, device.next_frame()).await.is_ok()

@@ -145,7 +145,7 @@ async fn keep_connected(
                     }
                 },
             };
-            let _held = device.hold(ConnectionUse::Session);
+            let _held = device.track_connection(ConnectionUse::Session);
             let keyframe = keyframes.request(task.onvif());
             let address = playing.address;
             let ended_by_us = |failure| SessionEnd { failure, connected: true, healthy_for: HEALTHY_AFTER };

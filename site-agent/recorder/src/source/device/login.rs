@@ -1,4 +1,4 @@
-//! The password of one RTSP connection: whether a request may carry it, and what the device has made of it.
+//! The password of one RTSP connection: whether a request may carry it, and how the device has answered.
 //!
 //! A camera that has ever used digest authentication never gets the password in plain text again, because the request
 //! may come from an attacker. Other cameras get it in the form they ask for, except through a tunnel, whose other
@@ -21,7 +21,7 @@ use crate::source::stream::{Stream, uses_tls};
 /// How a camera asks for the password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AuthScheme {
-    /// It crosses the network in plain text.
+    /// The password crosses the network in plain text.
     Basic,
     Digest,
 }
@@ -53,7 +53,7 @@ pub(crate) enum SessionLogin {
     Send,
     /// Another session is finding out whether the password is still right. Ask again in a moment.
     Wait,
-    /// The device has refused it in a running session.
+    /// The request goes without the password, since the device has refused that in a running session.
     Withheld,
 }
 
@@ -65,17 +65,20 @@ pub(crate) struct LoginAttempt {
     password: Arc<PasswordState>,
     stream: StreamId,
     keys: LoginKeys,
+    /// Whether the route permits Basic authentication. A direct connection always does; a tunnel decides for each stream.
     allows_plaintext: bool,
+    /// Whether the connection uses TLS.
     is_encrypted: bool,
     began: Instant,
     progress: Mutex<Progress>,
 }
 
+/// How far a connection's present request has got with sending the password.
 #[derive(Default)]
 struct Progress {
-    /// Held from sending the password until the outcome is known.
+    /// The connection's turn, which it keeps from sending the password until the outcome is known.
     turn: Option<Turn>,
-    /// Since when the next request has been waiting for its turn.
+    /// When the next request began to wait for its turn.
     waiting_since: Option<Instant>,
     /// When the last wait for a turn ended.
     waited_until: Option<Instant>,
@@ -83,7 +86,7 @@ struct Progress {
 }
 
 impl LoginAttempt {
-    /// Fails if the password must not be sent now, so that there's no need to connect.
+    /// Prepares the login of a live stream. It fails if the password must not be sent now, so that there's no need to connect.
     pub(crate) fn new(
         devices: &DeviceRegistry,
         stream: &Stream,
@@ -107,7 +110,9 @@ impl LoginAttempt {
         attempt.check_budget().map(|()| Arc::new(attempt))
     }
 
-    /// A user may be allowed to watch but not to replay. So a refused replay is counted apart, once, and never keeps
+    /// Prepares the login for replaying a camera's card.
+    ///
+    /// A user may be allowed to watch but not to replay. So refused replays have their own budget, of one failure, and never keep
     /// the stream from being recorded. Nor does a live login wait for a card that is slow to answer.
     pub(crate) fn for_replay(
         devices: &DeviceRegistry,
@@ -115,9 +120,12 @@ impl LoginAttempt {
         addresses: &AllowedAddresses,
     ) -> Result<Arc<Self>, LoginDenied> {
         let live = Self::new(devices, stream, addresses)?;
-        let apart = |key: u128| live.history.key_of(&stream.url, &["replay", &key.to_string()]);
-        let keys =
-            LoginKeys { password: apart(live.keys.password), channel: apart(live.keys.channel), ..live.keys };
+        let replay_key = |key: u128| live.history.key_of(&stream.url, &["replay", &key.to_string()]);
+        let keys = LoginKeys {
+            password: replay_key(live.keys.password),
+            channel: replay_key(live.keys.channel),
+            ..live.keys
+        };
         let attempt = Self {
             budget: FailedLoginLimit::Trial,
             history: live.history.clone(),
@@ -131,12 +139,13 @@ impl LoginAttempt {
         attempt.check_budget().map(|()| Arc::new(attempt))
     }
 
-    /// Must succeed before a challenge is answered for the first time.
+    /// Waits for this connection's turn, and checks that the password may be sent with `scheme`. This must succeed before a
+    /// challenge is answered for the first time.
     pub(crate) async fn approve(&self, scheme: AuthScheme) -> Result<(), LoginDenied> {
         // With RTSP over HTTP, the web server may have asked already.
         *self.progress.lock() = Progress { waiting_since: Some(clock::now()), ..Progress::default() };
-        let pace = self.device.0.pace.lock().needed();
-        let turn = self.password.logins.take(self.began, pace).await;
+        let device_timeout = self.device.0.pace.lock().needed();
+        let turn = self.password.logins.take(self.began, device_timeout).await;
         *self.progress.lock() = Progress { waited_until: Some(clock::now()), ..Progress::default() };
         self.check_budget()?;
         let has_used_digest = self.history.record(self.keys.user).used_digest;
@@ -185,13 +194,14 @@ impl LoginAttempt {
         }
     }
 
-    /// The last moment at which the request was waiting for its turn. That time is not the device's fault.
+    /// Returns the last moment at which the request was waiting for its turn, which is now if it still waits. The time until then
+    /// is not the device's fault.
     pub(crate) fn last_wait(&self) -> Option<Instant> {
         let progress = self.progress.lock();
         progress.waiting_since.map(|_| clock::now()).or(progress.waited_until)
     }
 
-    /// Whether the password was sent, and the device hasn't said what it makes of it.
+    /// Whether the password was sent, and the device has neither accepted nor refused it yet.
     pub(crate) fn is_unanswered(&self) -> bool {
         self.progress.lock().turn.is_some()
     }
@@ -202,8 +212,8 @@ impl LoginAttempt {
         refusals.channel.failures > 0 && refusals.is_password_good()
     }
 
-    /// Asks for the turn of a request within the running session. After `wait_max` it goes without one, since the session
-    /// would expire.
+    /// Asks for the turn of a request within the running session. After `wait_max` the request goes without a turn, since the
+    /// session would expire.
     pub(crate) fn turn_in_session(&self, wait_max: Duration) -> SessionLogin {
         let mut progress = self.progress.lock();
         progress.turn = None;
@@ -219,9 +229,10 @@ impl LoginAttempt {
         SessionLogin::Wait
     }
 
-    /// A request within the session was not refused. `is_checked` unless devices answer it whatever its login.
-    pub(crate) fn accepted_in_session(&self, is_checked: bool) {
-        if is_checked
+    /// Records that a request within the session was not refused. `proves_password` is false for a request that devices answer
+    /// whatever its login.
+    pub(crate) fn accepted_in_session(&self, proves_password: bool) {
+        if proves_password
             && self.update(|usage, refusals| usage.accept(refusals, self.keys.channel, clock::now()))
         {
             drop(self.history.save());
@@ -230,7 +241,8 @@ impl LoginAttempt {
         self.progress.lock().turn = None;
     }
 
-    /// The password was probably changed at the device, and each further request with it would count towards a lock-out.
+    /// Records that a request within the session was refused, and stops sessions from sending the password. It was probably changed
+    /// at the device, and each further request with it would count towards a lock-out.
     pub(crate) fn refused_in_session(&self) {
         tracing::warn!(stream = %self.stream, "the camera has refused the password in a running session; was it changed?");
         if self.update(|usage, refusals| usage.refuse_in_session(refusals, self.budget, clock::wall())) {
@@ -239,6 +251,7 @@ impl LoginAttempt {
         *self.progress.lock() = Progress { is_refused_in_session: true, ..Progress::default() };
     }
 
+    /// Fails if the password or this channel has been refused too often to try again now.
     fn check_budget(&self) -> Result<(), LoginDenied> {
         let usage = self.password.usage.lock();
         let refusals = self.refusals();
@@ -256,7 +269,7 @@ impl LoginAttempt {
         }
     }
 
-    /// Returns whether the history has to be saved.
+    /// Applies `change` to what is known of the password and this channel. Returns whether the history has to be saved.
     fn update(&self, change: impl FnOnce(&mut PasswordUse, &mut Refusals)) -> bool {
         let mut usage = self.password.usage.lock();
         let mut refusals = self.refusals();

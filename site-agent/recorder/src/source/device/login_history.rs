@@ -1,6 +1,6 @@
-//! Remembers which logins devices have refused, also over a restart.
+//! Remembers which logins devices have refused, also after a restart.
 //!
-//! It is stored as keyed hashes, which don't reveal passwords or addresses.
+//! Logins are stored as keyed hashes, which don't reveal passwords or addresses.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,7 +15,7 @@ use wire::UnixMicros;
 
 use crate::source::stream::Stream;
 
-/// The oldest records are dropped.
+/// Beyond this number of records, the one with the oldest `last_change` is dropped.
 const RECORDS_MAX: usize = 8192;
 
 /// A hash of a device's address, and of a user, a password or a channel there.
@@ -24,12 +24,15 @@ pub(super) type LoginKey = u128;
 /// The keys of the records that concern one stream.
 #[derive(Clone, Copy)]
 pub(super) struct LoginKeys {
+    /// The key of the user, whose record says whether the device has used digest authentication.
     pub(super) user: LoginKey,
+    /// The key of the user and password, which all channels of the device share.
     pub(super) password: LoginKey,
     /// The key of the password at this stream's path. It has a record only while the device refuses it.
     pub(super) channel: LoginKey,
 }
 
+/// What is saved about a user, a password or a channel at one device.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LoginRecord {
     /// Failed logins since the last successful one.
@@ -42,14 +45,16 @@ pub(super) struct LoginRecord {
     pub(super) used_digest: bool,
 }
 
+/// The login records of all devices. Without a file, they are kept only in memory.
 #[derive(Default)]
 pub(super) struct LoginHistory {
     file: Option<Arc<StateFile<SavedHistory>>>,
+    /// The secret with which each [`LoginKey`] is hashed.
     key: [u8; 32],
     records: Mutex<BTreeMap<LoginKey, LoginRecord>>,
-    /// One ONVIF login at a time for each key, because each outcome affects the next.
+    /// These locks allow one ONVIF login at a time for each key, because each outcome affects the next login.
     locks: Mutex<BTreeMap<LoginKey, Arc<tokio::sync::Mutex<()>>>>,
-    /// Held while the file is written, so that it always ends with the newest records.
+    /// Locked while the file is written, so that the last write always has the newest records.
     saving: Mutex<()>,
 }
 
@@ -59,9 +64,10 @@ struct SavedHistory {
 }
 
 impl VersionedState for SavedHistory {
-    /// Earlier files have one record per line.
+    /// Reads the earlier format, which has one record per line.
     fn upgrade(text: &[u8]) -> io::Result<Self> {
-        let records: BTreeMap<_, _> = String::from_utf8_lossy(text).lines().filter_map(read_line).collect();
+        let records: BTreeMap<_, _> =
+            String::from_utf8_lossy(text).lines().filter_map(parse_old_line).collect();
         if records.is_empty() {
             return Err(io::Error::other("it contains no valid record"));
         }
@@ -69,16 +75,16 @@ impl VersionedState for SavedHistory {
     }
 }
 
-fn read_line(line: &str) -> Option<(LoginKey, LoginRecord)> {
+fn parse_old_line(line: &str) -> Option<(LoginKey, LoginRecord)> {
     let mut words = line.split(' ');
-    let name = u128::from_str_radix(words.next()?, 16).ok()?;
+    let key = u128::from_str_radix(words.next()?, 16).ok()?;
     let record = LoginRecord {
         failures: words.next()?.parse().ok()?,
         last_change: UnixMicros(words.next()?.parse().ok()?),
         worked: words.next()?.parse().ok()?,
         used_digest: words.next()?.parse().ok()?,
     };
-    Some((name, record))
+    Some((key, record))
 }
 
 impl LoginHistory {
@@ -96,12 +102,12 @@ impl LoginHistory {
         for text in [url.host_str().unwrap_or_default(), &port].iter().chain(texts) {
             hash.update(&(text.len() as u64).to_le_bytes()).update(text.as_bytes());
         }
-        let mut name = [0; 16];
-        hash.finalize_xof().fill(&mut name);
-        LoginKey::from_be_bytes(name)
+        let mut bytes = [0; 16];
+        hash.finalize_xof().fill(&mut bytes);
+        LoginKey::from_be_bytes(bytes)
     }
 
-    /// Each tunnel has its own keys.
+    /// Returns the keys of a stream's user, password and channel. Each tunnel has its own keys.
     pub(super) fn keys_of(&self, stream: &Stream, tunnel: Option<&str>) -> LoginKeys {
         let login = stream.credentials.as_ref();
         let user = login.map_or("", |login| &login.username);
@@ -115,12 +121,14 @@ impl LoginHistory {
         }
     }
 
+    /// Returns the lock that an ONVIF login with this key must take.
     pub(super) fn lock_of(&self, key: LoginKey) -> Arc<tokio::sync::Mutex<()>> {
         let mut locks = self.locks.lock();
-        locks.retain(|_, guard| Arc::strong_count(guard) > 1);
+        locks.retain(|_, lock| Arc::strong_count(lock) > 1);
         locks.entry(key).or_default().clone()
     }
 
+    /// Returns the record of `key`, or an empty record if there is none.
     pub(super) fn record(&self, key: LoginKey) -> LoginRecord {
         self.records.lock().get(&key).copied().unwrap_or_default()
     }

@@ -32,13 +32,14 @@ const CHANNELS_MAX: usize = 1024;
 /// How many logins in a row may fail before a password is only retried rarely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailedLoginLimit {
-    /// For the site's own recorder.
+    /// The limit of the site's own recorder.
     Site,
-    /// For a machine that tests cameras in advance.
+    /// The limit of a machine that tests cameras in advance.
     Standby,
-    /// For a standby that has taken over. Its trials may have used up the budget, but the camera may have been fixed since.
+    /// The limit of a standby that has taken over. It is higher than `Standby`: the trials may have used that budget up, but the
+    /// camera may have been fixed since.
     Takeover,
-    /// For trying a password that somebody has just entered.
+    /// The limit for trying a password that somebody has just entered, and for replaying a card.
     Trial,
 }
 
@@ -54,12 +55,13 @@ impl FailedLoginLimit {
 /// What this process has seen of a password at a device, beyond what is saved.
 #[derive(Debug, Default)]
 pub(super) struct PasswordUse {
+    /// When the device last accepted the password. A refusal that may be about the password clears this.
     accepted_at: Option<Instant>,
-    /// The channels for which it has been accepted.
+    /// The channels for which the password has been accepted.
     channels: BTreeSet<LoginKey>,
-    /// Whether all of its present failures were 403, which usually means that the user is known.
+    /// Whether all of the password's present failures were 403, which usually means that the device knows the user.
     is_only_forbidden: bool,
-    /// A running session had it refused. No session sends it again until a new one has logged in.
+    /// Whether the device has refused the password in a running session. No session sends it again until a new session has logged in.
     pub(super) is_withheld_in_sessions: bool,
 }
 
@@ -70,46 +72,54 @@ pub(super) struct Refusals {
     pub(super) channel: LoginRecord,
 }
 
-/// What a device has answered to the password of one channel.
+/// A device's refusal of a login to one channel.
 #[derive(Clone, Copy)]
 pub(super) struct Refused {
     pub(super) channel: LoginKey,
-    /// The status was 403 rather than 401.
+    /// Whether the status was 403 rather than 401.
     pub(super) is_forbidden: bool,
     /// Whether other sessions at the device go on.
     pub(super) is_device_playing: bool,
 }
 
-/// The clock may have been set back, which must not prolong the wait.
+/// Whether `wait` has passed since the record last changed. It is also true if the clock was set back to before that change, which
+/// must not prolong the wait.
 fn has_waited(record: LoginRecord, wait: Duration, now: UnixMicros) -> bool {
     now < record.last_change || now.since(record.last_change) >= wait
 }
 
 impl Refusals {
-    /// Whether nothing speaks against the password itself.
+    /// Whether the password has been accepted, and no refusal has been blamed on it since.
     pub(super) fn is_password_good(self) -> bool {
         self.password.worked && self.password.failures == 0
     }
 }
 
 impl PasswordUse {
+    /// Whether a login to the channel may be tried now. The budgets of both the channel and the password must allow it.
     pub(super) fn may_log_in(&self, refusals: Refusals, budget: FailedLoginLimit, now: UnixMicros) -> bool {
         let Refusals { password, channel } = refusals;
-        let most = budget.failures_max();
-        let long = if password.worked { RETRY_KNOWN_GOOD_AFTER } else { RETRY_UNKNOWN_AFTER };
+        let failures_max = budget.failures_max();
+        let long_wait = if password.worked { RETRY_KNOWN_GOOD_AFTER } else { RETRY_UNKNOWN_AFTER };
         let may_be_fixed = refusals.is_password_good() && channel.failures < CHANNEL_FAILURES_MAX;
-        let channel_wait = if may_be_fixed { RETRY_SOON_AFTER } else { long };
-        let has_channel_budget = channel.failures < most || has_waited(channel, channel_wait, now);
+        let channel_wait = if may_be_fixed { RETRY_SOON_AFTER } else { long_wait };
+        let has_channel_budget = channel.failures < failures_max || has_waited(channel, channel_wait, now);
         // The first channels may all be forbidden ones, so those that haven't been tried get a chance.
         let is_untried = channel.failures == 0 && !password.worked;
-        let is_one_more = password.failures <= most;
-        let is_soon = has_waited(password, RETRY_SOON_AFTER, now);
-        let has_chance = if self.is_only_forbidden { is_one_more || is_soon } else { is_one_more && is_soon };
-        let has_password_budget =
-            password.failures < most || has_waited(password, long, now) || (is_untried && has_chance);
+        let is_within_extra_try = password.failures <= failures_max;
+        let has_waited_briefly = has_waited(password, RETRY_SOON_AFTER, now);
+        let has_chance = if self.is_only_forbidden {
+            is_within_extra_try || has_waited_briefly
+        } else {
+            is_within_extra_try && has_waited_briefly
+        };
+        let has_password_budget = password.failures < failures_max
+            || has_waited(password, long_wait, now)
+            || (is_untried && has_chance);
         has_channel_budget && has_password_budget
     }
 
+    /// Records an accepted login, which clears the failures of the password and of the channel.
     pub(super) fn accept(&mut self, refusals: &mut Refusals, channel: LoginKey, now: Instant) {
         self.accepted_at = Some(now);
         self.is_only_forbidden = false;
@@ -121,6 +131,8 @@ impl PasswordUse {
         refusals.channel = LoginRecord::default();
     }
 
+    /// Counts a refused login against the channel, and also against the password if that may be the cause. `now` and `at` are the
+    /// same moment, on the monotonic clock and on the wall clock.
     pub(super) fn refuse(&mut self, refusals: &mut Refusals, refused: Refused, now: Instant, at: UnixMicros) {
         let Refusals { password, channel } = refusals;
         let has_worked = self.channels.contains(&refused.channel);
@@ -142,7 +154,8 @@ impl PasswordUse {
         }
     }
 
-    /// A running session had the password refused. That leaves one login, since some cameras only mishandle keep-alives.
+    /// Records that the device has refused the password in a running session. This never uses up the budget's last login, since some
+    /// cameras only mishandle keep-alives.
     pub(super) fn refuse_in_session(
         &mut self,
         refusals: &mut Refusals,
@@ -158,7 +171,7 @@ impl PasswordUse {
     }
 }
 
-/// How long an ONVIF service with this record must not get the password.
+/// Returns how much longer an ONVIF service with this record must not get the password, or `None` if it may get it now.
 pub(super) fn wait_for_onvif(record: LoginRecord, now: UnixMicros) -> Option<Duration> {
     let wait = if record.failures > 1 { RETRY_UNKNOWN_AFTER } else { RETRY_SOON_AFTER };
     (record.failures > 0 && !has_waited(record, wait, now)).then(|| (record.last_change + wait).since(now))

@@ -6,14 +6,14 @@
 //!
 //! | module | what it knows |
 //! |---|---|
-//! | `login` | whether a request may carry the password now, and what came of it |
+//! | `login` | whether a request may carry the password now, and how the device has answered |
 //! | `login_rules` | which refusals are the password's fault, and how often to try again (pure) |
-//! | `login_history` | the refusals, over a restart |
+//! | `login_history` | which logins were refused, also after a restart |
 //! | `turns` | which request tries a password, while the others wait for its outcome |
-//! | `room` | the connections that this machine has, and when it leaves them to a recording (pure) |
+//! | `room` | the connections that this machine has, and when it yields them to a recording (pure) |
 //! | `pace` | how long the device needs for an answer (pure) |
 //!
-//! Which device it is, and how long it needs, must reach standbys too. They are kept in the
+//! A device's identity and the timeout that it needs must reach standbys too, so they are kept in the
 //! [`CameraMemory`](super::stream::CameraMemory).
 
 pub(crate) mod login;
@@ -39,15 +39,15 @@ use super::stream::{Credentials, Stream, address_of};
 use login_history::{LoginHistory, LoginKey};
 pub use login_rules::FailedLoginLimit;
 use login_rules::PasswordUse;
-use pace::Pace;
+use pace::AdaptiveTimeout;
+use room::ConnectionSharing;
 pub(crate) use room::ConnectionUse;
-use room::Room;
 pub use room::RoomFor;
 use turns::Turns;
 
 /// Beyond this number, devices that are not in use are forgotten.
 const DEVICES_MAX: usize = 16_384;
-/// The same for the passwords of one device.
+/// Beyond this number, a device's passwords that are not in use are forgotten.
 const PASSWORDS_MAX: usize = 256;
 
 /// All devices that a machine talks to in one role, and its budget of failed logins at each.
@@ -57,7 +57,7 @@ pub struct DeviceRegistry {
     devices: Arc<Mutex<BTreeMap<DeviceAddress, Arc<DeviceState>>>>,
 }
 
-/// Sites share addresses, so a device behind a tunnel is known by that tunnel too.
+/// The key of a device in the registry. Sites use the same addresses, so the key of a device behind a tunnel includes the tunnel.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct DeviceAddress {
     tunnel: Option<String>,
@@ -65,14 +65,15 @@ struct DeviceAddress {
     port: u16,
 }
 
+/// What this process knows about one device. All of the device's streams share it.
 #[derive(Default)]
 struct DeviceState {
     passwords: Mutex<BTreeMap<LoginKey, Arc<PasswordState>>>,
-    room: watch::Sender<Room>,
-    pace: Mutex<Pace>,
-    /// It wakes those who wait whenever a session receives a frame.
+    room: watch::Sender<ConnectionSharing>,
+    pace: Mutex<AdaptiveTimeout>,
+    /// Notified whenever a session receives a frame from the device.
     frames: Notify,
-    /// Held during a trial, so that trials never take more than one connection.
+    /// Locked during a trial, so that trials never take more than one connection.
     trial: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -82,7 +83,7 @@ struct PasswordState {
     usage: Mutex<PasswordUse>,
     /// The turns of logins that open a session.
     logins: Arc<Turns>,
-    /// The turns of requests within running sessions. They are apart, so that a dead session delays no new one.
+    /// The turns of requests within running sessions. They are separate from `logins`, so that a dead session delays no new one.
     requests: Arc<Turns>,
 }
 
@@ -97,7 +98,7 @@ impl DeviceRegistry {
         Self { budget, history: Arc::new(LoginHistory::open(file, key)), devices: Arc::default() }
     }
 
-    /// Shares all that is known, but with another budget.
+    /// Returns a registry that shares this one's devices and login history, but has another budget of failed logins.
     pub fn with_budget(&self, budget: FailedLoginLimit) -> Self {
         Self { budget, history: self.history.clone(), devices: self.devices.clone() }
     }
@@ -124,8 +125,9 @@ impl DeviceRegistry {
         self.history.record(keys.password).worked && !self.history.record(keys.user).used_digest
     }
 
-    /// Runs `attempt` and remembers if it ends in `refusal`. If the service has refused this login recently, returns
-    /// how long to wait instead.
+    /// Runs `attempt`, which logs in to an ONVIF service, and counts a failed login if its error equals `refusal`.
+    ///
+    /// If the service has refused this login recently, `attempt` isn't run, and the outer error says how long to wait.
     pub(crate) async fn limit_onvif<T, E: PartialEq>(
         &self,
         service: &Url,
@@ -134,7 +136,7 @@ impl DeviceRegistry {
         refusal: &E,
     ) -> Result<Result<T, E>, Duration> {
         let key = self.history.key_of(service, &[service.path(), &login.username, login.password.reveal()]);
-        let _alone = self.history.lock_of(key).lock_owned().await;
+        let _one_at_a_time = self.history.lock_of(key).lock_owned().await;
         let record = self.history.record(key);
         let now = clock::wall();
         if let Some(wait) = login_rules::wait_for_onvif(record, now) {
@@ -168,50 +170,52 @@ impl std::fmt::Debug for DeviceRegistry {
     }
 }
 
-/// One device. Clones are equal, and share all that is known about it.
+/// A handle to one camera or NVR. Clones are equal, and share all that is known about the device.
 #[derive(Clone)]
 pub struct CameraDevice(Arc<DeviceState>);
 
-/// A connection that this machine has to a device, until this is dropped.
-pub(crate) struct HeldConnection(CameraDevice, ConnectionUse);
+/// Counts one connection of this machine to a device as open, until the guard is dropped.
+pub(crate) struct ConnectionGuard(CameraDevice, ConnectionUse);
 
 impl CameraDevice {
-    /// Says that the device turns a recording away. This machine then closes its own connections to it for `lease`, which the
-    /// caller renews while that goes on. If closing them doesn't help, it is done more and more rarely.
+    /// Reports that the device turns a recording away. This machine then closes its own connections to the device for `lease`, which
+    /// the caller renews while the recording is turned away. If closing them doesn't help, it is done more and more rarely.
     pub fn ask_for_room(&self, asker: RoomFor, lease: Duration) {
         self.0.room.send_if_modified(|room| room.ask(clock::now(), asker, lease));
     }
 
-    /// Keeps this machine's probe away from the device for so long.
+    /// Keeps this machine's probe away from the device for `length`.
     pub fn suspend_probe(&self, length: Duration) {
         self.0.room.send_modify(|room| room.suspend_probe(clock::now() + length));
     }
 
-    pub(crate) fn hold(&self, purpose: ConnectionUse) -> HeldConnection {
+    /// Counts a connection for `purpose` as open, until the returned guard is dropped.
+    pub(crate) fn track_connection(&self, purpose: ConnectionUse) -> ConnectionGuard {
         self.change_room_quietly(|room| room.open(purpose));
-        HeldConnection(self.clone(), purpose)
+        ConnectionGuard(self.clone(), purpose)
     }
 
-    /// Whether this machine has such a connection to the device.
+    /// Whether this machine has a connection to the device for `purpose`.
     pub(crate) fn has(&self, purpose: ConnectionUse) -> bool {
         self.0.room.borrow().has(purpose)
     }
 
-    /// Waits until such connections have to be closed.
+    /// Waits until this machine has to close its connections for `purpose`.
     pub(crate) async fn until_wanted_by_others(&self, purpose: ConnectionUse) {
         let mut room = self.0.room.subscribe();
-        // It never fails: the sender exists.
-        let _ = room.wait_for(|room| room.left_until(purpose, clock::now()).is_some()).await;
+        // The wait never fails, since `self` owns the sender.
+        let _ = room.wait_for(|room| room.yielded_until(purpose, clock::now()).is_some()).await;
     }
 
-    /// Waits until such connections may be opened.
+    /// Waits until this machine may open connections for `purpose`.
     pub(crate) async fn until_free(&self, purpose: ConnectionUse) {
         loop {
-            let Some(until) = self.0.room.borrow().left_until(purpose, clock::now()) else { return };
+            let Some(until) = self.0.room.borrow().yielded_until(purpose, clock::now()) else { return };
             tokio::time::sleep_until(until.into()).await;
         }
     }
 
+    /// Records that a session has received a frame, which wakes the callers of [`Self::next_frame`].
     pub(crate) fn note_frame(&self) {
         self.0.frames.notify_waiters();
     }
@@ -224,7 +228,7 @@ impl CameraDevice {
     /// Waits until no other trial of this machine uses the device. Trials get their turns in the order of these calls.
     pub(crate) fn turn_for_trial(&self) -> impl Future<Output = OwnedMutexGuard<()>> + use<> {
         let mut waiting = Box::pin(self.0.trial.clone().lock_owned());
-        // It joins the queue when it is first polled.
+        // A future joins the lock's queue only when it is first polled, so poll it now.
         let at_once = (&mut waiting).now_or_never();
         async move {
             match at_once {
@@ -234,12 +238,13 @@ impl CameraDevice {
         }
     }
 
-    /// How long to wait for each step until a stream plays.
+    /// Returns how long to wait for each step of starting `stream`.
     pub(crate) fn timeout(&self, stream: &Stream) -> Duration {
         self.0.pace.lock().timeout(&stream.id, stream.known_timeout())
     }
 
-    /// A step of this stream has succeeded after so long.
+    /// Records how long a successful step of starting `stream` took. If the device needs more than the configured timeout, the
+    /// camera's memory learns that too.
     pub(crate) fn note_answer(&self, stream: &Stream, took: Duration) {
         let needed = self.0.pace.lock().note_answer(took);
         if let Some(memory) = stream.memory().filter(|_| needed > stream.connect_timeout) {
@@ -247,16 +252,17 @@ impl CameraDevice {
         }
     }
 
-    /// The device was connected to, but hasn't finished a step of this stream in time.
+    /// Records that the device took the connection, but didn't finish a step of starting `stream` in time.
     pub(crate) fn note_timeout(&self, stream: &Stream) {
         self.0.pace.lock().note_timeout(&stream.id);
     }
 
-    /// All steps of this stream have succeeded.
+    /// Records that all steps of starting `stream` have succeeded, so that its earlier timeouts no longer prolong its waits.
     pub(crate) fn note_success(&self, stream: &Stream) {
         self.0.pace.lock().note_success(&stream.id);
     }
 
+    /// Returns the shared state of a password at this device, and creates it on first use.
     fn password(&self, key: LoginKey) -> Arc<PasswordState> {
         let mut passwords = self.0.passwords.lock();
         if passwords.len() >= PASSWORDS_MAX {
@@ -265,7 +271,8 @@ impl CameraDevice {
         passwords.entry(key).or_default().clone()
     }
 
-    fn change_room_quietly(&self, change: impl FnOnce(&mut Room)) {
+    /// Applies `change` without waking the tasks that watch `room`.
+    fn change_room_quietly(&self, change: impl FnOnce(&mut ConnectionSharing)) {
         self.0.room.send_if_modified(|room| {
             change(room);
             false
@@ -273,7 +280,7 @@ impl CameraDevice {
     }
 }
 
-impl Drop for HeldConnection {
+impl Drop for ConnectionGuard {
     fn drop(&mut self) {
         self.0.change_room_quietly(|room| room.close(self.1, clock::now()));
     }

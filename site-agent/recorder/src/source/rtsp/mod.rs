@@ -1,19 +1,19 @@
-//! An RTSP client that puts up with what cameras really send. retina turns its packets of video and metadata into frames.
+//! An RTSP client that puts up with what cameras really send. The `retina` crate turns packets of video and metadata into frames.
 //!
 //! | module | content |
 //! |---|---|
 //! | `message`, `sdp` | what a camera sends, read leniently (pure) |
-//! | `group` | where a camera multicasts to, and the file for its viewers (pure) |
+//! | `group` | where a camera multicasts to, and the SDP file for others who watch it there (pure) |
 //! | `login` | answers to a camera's challenges (pure) |
 //! | `client`, `http_tunnel` | one connection: requests, and their answers |
 //! | `describe`, `session`, `playing`, `keep_alive`, `teardown` | a session from DESCRIBE to its end |
 //! | `reports` | receiver reports (pure) |
-//! | `packing` | the names of what can't be recorded (pure) |
-//! | `transport` | how bytes and packets get here, one module for each way |
+//! | `packing` | the names of the video encodings and packings that can't be recorded (pure) |
+//! | `transport` | how bytes and packets arrive from the camera, with one module for each transport |
 //! | `rtp`, `source`, `video_repair`, `jpeg_repair`, `replay_times`, `track` | from packets to frames (pure) |
 //! | `video` | parameter sets and keyframes of H.264 and H.265 (pure) |
 //! | `sound` | every packing of AAC; Opus and G.711 (pure) |
-//! | `transcript` | what was said, for a bug report |
+//! | `transcript` | a session's requests and answers, for a bug report |
 //!
 //! Whatever a camera answers, connections go only to allowed addresses, and the login only to the configured host.
 
