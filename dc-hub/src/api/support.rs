@@ -32,17 +32,22 @@ use super::node_status::NodeStatus;
 
 call!(LOG = "support/log": SiteId => Vec<String>, within Duration::from_secs(5));
 
-/// A node keeps so much of its log, which is about all its sites.
-const NODE_LOG_BYTES: usize = 8 << 20;
-const NODE_LINES_MAX: usize = 500;
-const NODE_BYTES_MAX: usize = 200 << 10;
-/// A report waits this long for all its parts, which is less than the minute after which proxies give up.
+/// How much of its log a node keeps in memory. The lines about all of its sites share this space.
+const NODE_LOG_KEPT_BYTES: usize = 8 << 20;
+/// The most log lines that one node contributes to a report.
+const NODE_ANSWER_LINES_MAX: usize = 500;
+/// The most bytes of log lines that one node contributes to a report.
+const NODE_ANSWER_BYTES_MAX: usize = 200 << 10;
+/// A report waits this long for all of the site's parts, which is less than the minute after which proxies give up.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(40);
+/// How many cameras a report has diagnosed at the same time.
 const CAMERAS_AT_ONCE: usize = 4;
+/// A site's reason for refusing a request is cut to this length.
 const REFUSAL_BYTES_MAX: usize = 500;
-/// More names than this make a message unreadable.
+/// The most cameras that a message names. More would make it unreadable.
 const NAMED_MAX: usize = 20;
 
+/// The state that the support routes share.
 #[derive(Clone)]
 pub(super) struct SupportApi {
     sites: Arc<dyn Provisioner>,
@@ -95,17 +100,17 @@ async fn restart_agent(
     Path(site): Path<SiteId>,
     Query(dry_run): Query<DryRun>,
 ) -> Result<Audited<RestartCost>, ApiError> {
-    // Before the site begins to hand its cameras over.
-    let known = api.explain(&site)?;
+    // Read what the standby protects first, before the site begins to hand its cameras over.
+    let explanation = api.explain(&site)?;
     let cameras = api.restart(&site, None, &caller, dry_run).await?;
     let is_covered = |camera: &String| {
-        known
+        explanation
             .standby_cameras
             .get(&format!("{site}/{camera}"))
             .is_some_and(|standby| standby.protected == Some(true))
     };
     let (covered, unrecorded_cameras): (Vec<_>, Vec<_>) = cameras.into_iter().partition(is_covered);
-    let in_sub_stream = known.line.and_then(|line| line.takeover).map_or(0, |fit| fit.in_sub_stream);
+    let in_sub_stream = explanation.line.and_then(|line| line.takeover).map_or(0, |fit| fit.in_sub_stream);
     let message = describe_agent_restart(&site, covered.len(), in_sub_stream, &unrecorded_cameras);
     Ok(dry_run.outcome(RestartCost { unrecorded_cameras }, message))
 }
@@ -128,7 +133,10 @@ async fn restart_camera(
     let lost = match unrecorded_cameras.len() {
         0 | 1 => "Nobody can record it".to_owned(),
         count => {
-            format!("Its device has {count} cameras: {}. Nobody can record them", named(&unrecorded_cameras))
+            format!(
+                "Its device has {count} cameras: {}. Nobody can record them",
+                list_names(&unrecorded_cameras)
+            )
         }
     };
     let message = format!(
@@ -146,36 +154,41 @@ async fn make_support_report(
     State(api): State<SupportApi>,
     Path(site): Path<SiteId>,
 ) -> Result<(Extension<AuditDetails>, Json<Value>), ApiError> {
-    let known = api.explain(&site)?;
-    let cameras = Vec::from_iter(known.recording.cameras.iter().map(|camera| camera.id.clone()));
+    let explanation = api.explain(&site)?;
+    let cameras = Vec::from_iter(explanation.recording.cameras.iter().map(|camera| camera.id.clone()));
     let mut report =
         SupportReport { site: site.to_string(), made_us: wire::clock::wall(), ..SupportReport::default() };
-    report.hub = api.hub_part(site.clone(), known).await?;
+    report.hub = api.hub_part(site.clone(), explanation).await?;
     api.add_hub_logs(&site, &mut report).await;
     if tokio::time::timeout(REPORT_TIMEOUT, api.add_site_parts(&site, cameras, &mut report)).await.is_err() {
         report.missing.push("the rest: the site's line is too slow".to_owned());
     }
-    // The hub's problems and the diagnoses quote the modules' failures too.
+    // Remove the modules' output from the whole report, since the hub's problems and the diagnoses quote their failures too.
     let mut report = json!(report);
     change_texts(&mut report, &without_module_output);
     Ok((Extension(AuditDetails::new("made a report for support")), Json(report)))
 }
 
 impl SupportApi {
+    /// Makes this node keep more of its log in memory, and answer other nodes' calls for the lines about a site.
     pub(super) fn start(sites: Arc<dyn Provisioner>, node: Arc<NodeStatus>, relay: &Relay) -> Self {
-        service::recent_log::keep_bytes(NODE_LOG_BYTES);
+        service::recent_log::keep_bytes(NODE_LOG_KEPT_BYTES);
         relay.answer_blocking(LOG, &(), |(), site| {
-            Ok(service::recent_log::newest(NODE_LINES_MAX, NODE_BYTES_MAX, |line| is_about(line, &site)))
+            Ok(service::recent_log::newest(NODE_ANSWER_LINES_MAX, NODE_ANSWER_BYTES_MAX, |line| {
+                is_about(line, &site)
+            }))
         });
         Self { sites, node, relay: relay.clone() }
     }
 
+    /// Returns what the hub knows about a site, or an error if it has no such site.
     fn explain(&self, site: &SiteId) -> Result<SiteExplanation, ApiError> {
         let unknown = || ApiError::new(ErrorKind::UnknownSite, format!("this hub has no site {site}"));
         self.node.quorum.explain(site).ok_or_else(unknown)
     }
 
-    /// `doing` continues "too old to …".
+    /// Sends a request to a site's agent, and turns a refusal or failure into an error. `doing` completes the message "the agent … is
+    /// too old to …", for an agent that doesn't understand the request.
     async fn ask(&self, site: &SiteId, request: Request, doing: &str) -> Result<Response, ApiError> {
         match self.sites.ask(site, request).await? {
             response if response.is_not_understood() => Err(ApiError::new(
@@ -194,11 +207,11 @@ impl SupportApi {
     async fn log(&self, site: &SiteId, lines: u32) -> Result<RecorderLog, ApiError> {
         match self.ask(site, Request::Support(SupportRequest::Log { lines }), "send its log").await? {
             Response::Log(log) => Ok(*log),
-            _ => Err(unexpected()),
+            _ => Err(unexpected_answer()),
         }
     }
 
-    /// Returns the cameras whose recording at the site is interrupted.
+    /// Asks a site to restart `camera`, or its agent if that is `None`. Returns the cameras whose recording at the site is interrupted.
     async fn restart(
         &self,
         site: &SiteId,
@@ -215,12 +228,13 @@ impl SupportApi {
         };
         match self.ask(site, Request::Support(SupportRequest::Restart(request)), doing).await? {
             Response::Restarts(cameras) => Ok(cameras.iter().map(|camera| excerpt(camera)).collect()),
-            _ => Err(unexpected()),
+            _ => Err(unexpected_answer()),
         }
     }
 
-    /// It has nothing about other sites, since the caller may administer only this one.
-    async fn hub_part(&self, site: SiteId, known: SiteExplanation) -> Result<Value, ApiError> {
+    /// Returns the hub's part of a report: its version, and its problems and explanation for this site. The part has nothing about
+    /// other sites, since the caller may administer only this one.
+    async fn hub_part(&self, site: SiteId, explanation: SiteExplanation) -> Result<Value, ApiError> {
         let node = self.node.clone();
         let collect = move || {
             let status = serve::diagnosed(Status::Hub(Box::new(node.status())));
@@ -228,11 +242,12 @@ impl SupportApi {
                 status.problems().iter().filter(|problem| problem.site.as_deref() == Some(site.as_str())),
             );
             let software = wire::version::with_commit(wire::version::VERSION, wire::version::commit());
-            json!({ "software": software, "problems": problems, "why": known })
+            json!({ "software": software, "problems": problems, "why": explanation })
         };
         tokio::task::spawn_blocking(collect).await.map_err(ApiError::internal)
     }
 
+    /// Adds each full node's log lines about the site to the report. A node that doesn't answer is named in `missing`.
     async fn add_hub_logs(&self, site: &SiteId, report: &mut SupportReport) {
         let mut nodes: BTreeMap<_, _> = self.relay.members().into_iter().collect();
         nodes.retain(|_, member| member.role == NodeRole::Full);
@@ -245,16 +260,18 @@ impl SupportApi {
         }
     }
 
+    /// Adds the site's status, settings, log and cameras' dialogues to the report. What can't be collected is named in `missing`.
     async fn add_site_parts(&self, site: &SiteId, cameras: Vec<String>, report: &mut SupportReport) {
         match self.ask(site, Request::Support(SupportRequest::Overview), "send its status and settings").await
         {
             Ok(Response::Overview { status, settings }) => {
-                (report.status, report.settings) = (status, settings)
+                report.status = status;
+                report.settings = settings;
             }
             Err(error) if error.kind() == ErrorKind::SiteUnavailable => {
                 return report.missing.push(format!("all that the site itself knows: {error}"));
             }
-            other => report.missing.push(format!("the site's status and settings: {}", failure(other))),
+            other => report.missing.push(format!("the site's status and settings: {}", error_of(other))),
         }
         match self.log(site, LINES_MAX).await {
             Ok(log) => report.log = Some(log),
@@ -273,19 +290,20 @@ impl SupportApi {
             match answer {
                 Ok(Response::Diagnosed(diagnosis)) => drop(report.cameras.insert(camera, diagnosis)),
                 other => {
-                    report.missing.push(format!("the dialogue with camera {camera}: {}", failure(other)))
+                    report.missing.push(format!("the dialogue with camera {camera}: {}", error_of(other)))
                 }
             }
         }
     }
 }
 
-fn unexpected() -> ApiError {
+fn unexpected_answer() -> ApiError {
     ApiError::new(ErrorKind::SiteUnavailable, "the site gave an unexpected answer: update its agent")
 }
 
-fn failure(answer: Result<Response, ApiError>) -> ApiError {
-    answer.err().unwrap_or_else(unexpected)
+/// Returns the error for an answer that isn't the expected one: its own error, or else [`unexpected_answer`].
+fn error_of(answer: Result<Response, ApiError>) -> ApiError {
+    answer.err().unwrap_or_else(unexpected_answer)
 }
 
 /// Whether a line of a node's log has this site in its field `site`.
@@ -294,7 +312,8 @@ fn is_about(line: &str, site: &SiteId) -> bool {
     fields.map(|value| value.trim_matches('"')).any(|value| value == site.as_str())
 }
 
-fn named(cameras: &[String]) -> String {
+/// Joins the first [`NAMED_MAX`] names with commas, and says how many more there are.
+fn list_names(cameras: &[String]) -> String {
     let first = cameras[..cameras.len().min(NAMED_MAX)].join(", ");
     match cameras.len().saturating_sub(NAMED_MAX) {
         0 => first,
@@ -302,6 +321,8 @@ fn named(cameras: &[String]) -> String {
     }
 }
 
+/// Returns the message that says what an agent's restart costs. The standby records `covered` cameras meanwhile, `in_sub_stream` of
+/// them only in their sub stream.
 fn describe_agent_restart(
     site: &SiteId,
     covered: usize,
@@ -316,7 +337,7 @@ fn describe_agent_restart(
         lines.push(format!("The line has room only for the sub stream of {in_sub_stream} of them, so their main stream gets a gap."));
     }
     if !unrecorded.is_empty() {
-        lines.push(format!("No standby is ready for these, so they get a gap: {}.", named(unrecorded)));
+        lines.push(format!("No standby is ready for these, so they get a gap: {}.", list_names(unrecorded)));
     }
     lines.join("\n")
 }

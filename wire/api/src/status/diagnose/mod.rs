@@ -39,11 +39,13 @@ use daemon::{archive, certificate, worker};
 pub(crate) use reported::add_reported;
 pub use store::store_problems;
 
-/// Three times the longest heartbeat interval.
+/// A connected site that is silent for longer than this has a problem. It is three times the longest heartbeat interval.
 const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);
 
+/// Returns the problems that follow from a hub's status. [`add_reported`] adds the problems that sites report themselves.
 pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
-    let mut problems: Vec<_> = hub.recording.iter().flat_map(|(name, site)| recording(name, site)).collect();
+    let mut problems: Vec<_> =
+        hub.recording.iter().flat_map(|(name, site)| recording_problems(name, site)).collect();
     problems.iter_mut().for_each(|problem| add_standbys_reason(problem, hub));
     pairs::reassess(&mut problems, &hub.pairs);
     problems.extend(hub.pairs.iter().flat_map(pairs::at_hub));
@@ -52,7 +54,8 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         problems.push(Problem::new(Kind::DeletionSuspended, "", "deletion is suspended", why));
     }
     if let Some(review) = &hub.review {
-        let (id, what) = (review.id.to_string(), "nobody has reviewed who has access");
+        let id = review.id.to_string();
+        let what = "nobody has reviewed who has access";
         problems
             .push(Problem::new(Kind::RestoreNotReviewed, &id, what, &review.cause).since(review.since_us));
     }
@@ -61,7 +64,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     problems.extend(cases::all(&hub.nodes));
     problems.extend(domains::all(&hub.nodes));
     problems.extend(hub.holds.iter().flat_map(|holds| &holds.at_risk).flat_map(holds::of_finding));
-    problems.extend(protection(hub, now));
+    problems.extend(protection_problems(hub, now));
     problems.extend(hub.limits.iter().filter_map(super::LimitUse::problem));
     problems.extend(detectors::at_hub(hub));
     for (site, gateways) in &hub.gateways {
@@ -82,12 +85,12 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
             let what = format!("recording state of site {name} is not known yet");
             problems.push(Problem::about(Kind::Unknown, name, what, "it has just connected"));
         }
-        problems.extend(machine(name, site));
-        let mut of_link = link(name, site, now);
+        problems.extend(machine_problems(name, site));
+        let mut problems_of_link = link_problems(name, site, now);
         if let Some(line) = hub.lines.get(name) {
-            line.diagnose(name, &mut of_link);
+            line.diagnose(name, &mut problems_of_link);
         }
-        problems.extend(of_link);
+        problems.extend(problems_of_link);
     }
     clocks::name_only_node(hub, &mut problems);
     if hub.store.as_ref().is_some_and(|store| store.state.is_in_use()) {
@@ -97,17 +100,20 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     problems
 }
 
+/// Returns the problems that follow from a site agent's status.
 pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
     let mut problems: Vec<_> =
-        agent.recording.iter().flat_map(|(name, site)| recording(name, site)).collect();
+        agent.recording.iter().flat_map(|(name, site)| recording_problems(name, site)).collect();
     let offset_s = agent.clock.as_ref().and_then(|clock| clock.offset_s);
-    problems.extend(clock(&agent.site, offset_s.map(|seconds| (seconds * 1e6) as i64)));
+    problems.extend(clock_problem(&agent.site, offset_s.map(|seconds| (seconds * 1e6) as i64)));
     problems.extend(archive("archive", &agent.archive, now));
     problems.extend(agent.certificates.iter().filter_map(certificate));
     if let Some(why) = &agent.holds.trouble {
         problems.push(Problem::new(Kind::HoldsNotSafe, "", format!("holds are not safe: {why}"), ""));
     }
-    if let (Some(hub), false) = (&agent.hub, agent.uplink.connected) {
+    if let Some(hub) = &agent.hub
+        && !agent.uplink.connected
+    {
         let what = format!("the hub {hub} is not connected");
         problems
             .push(Problem::new(Kind::HubAway, "", what, &agent.uplink.detail).since(agent.uplink.since_us));
@@ -120,7 +126,7 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
         problems.extend(settings::problems(&agent.site, &report.exceptions, spared, now));
     }
     for (name, stream) in &agent.streams {
-        problems.extend(findings(&format!("{}/{name}", agent.site), &stream.findings));
+        problems.extend(stream_problems(&format!("{}/{name}", agent.site), &stream.findings));
         let mut cameras = agent.recording.values().flat_map(|site| &site.cameras);
         if !cameras.any(|camera| camera.stream.as_ref() == Some(name)) {
             let camera = name.split('/').next().map(str::to_owned);
@@ -151,19 +157,21 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
 }
 
 impl Status {
-    /// Adds the problem that parts of ffmpeg's sandbox are missing. Only the HTTP server knows, which runs it.
+    /// Adds the problem that parts of ffmpeg's sandbox are missing. Only the HTTP server knows that, since it runs ffmpeg.
     pub fn add_unconfined_ffmpeg(&mut self, why: &str) {
         let problem = daemon::unconfined_ffmpeg(why);
         match self {
-            Self::Hub(hub) if hub.nodes.len() > 1 => {} // it is in the node's report
+            Self::Hub(hub) if hub.nodes.len() > 1 => {} // the problem is in the node's report
             Self::Hub(hub) => hub.problems.push(problem),
             Self::Site(site) => site.problems.push(problem.at_site(&site.site)),
         }
     }
 }
 
-fn recording(name: &str, site: &SiteRecording) -> Vec<Problem> {
-    let mut problems: Vec<_> = site.cameras.iter().filter_map(|one| camera(name, one)).collect();
+/// Returns the problems of who records a site's cameras. A standby's authority is a problem of its own only if no camera's problem
+/// already says that a standby records.
+fn recording_problems(name: &str, site: &SiteRecording) -> Vec<Problem> {
+    let mut problems: Vec<_> = site.cameras.iter().filter_map(|state| camera(name, state)).collect();
     let is_reported = problems.iter().any(|problem| problem.kind == Kind::StandbyRecords);
     if let Some(host) = site.authority_at_standby.as_ref().filter(|_| !is_reported) {
         let what = format!("standby {host} is still in charge of site {name}");
@@ -173,6 +181,7 @@ fn recording(name: &str, site: &SiteRecording) -> Vec<Problem> {
     problems
 }
 
+/// Returns a problem if a standby records the camera, if nobody does, or if that is unknown.
 fn camera(site: &str, camera: &CameraRecording) -> Option<Problem> {
     let (kind, what, why) = match camera.recorder() {
         CurrentRecorder::Site | CurrentRecorder::NotScheduled => return None,
@@ -189,6 +198,7 @@ fn camera(site: &str, camera: &CameraRecording) -> Option<Problem> {
     Some(if camera.is_unrecorded_for_longer() { problem } else { problem.since(camera.since_us) })
 }
 
+/// Appends the standby's own explanation to the problem that a camera is not recorded, if a standby has authority over the site.
 fn add_standbys_reason(problem: &mut Problem, hub: &HubStatus) {
     if let Problem { kind: Kind::NotRecorded, site: Some(site), camera: Some(camera), .. } = &*problem
         && hub.recording.get(site).is_some_and(|site| site.authority_at_standby.is_some())
@@ -199,15 +209,15 @@ fn add_standbys_reason(problem: &mut Problem, hub: &HubStatus) {
     }
 }
 
-/// A camera's main stream is covered by [`camera`].
+/// Returns a problem if a stream other than a camera's main stream should be recorded and isn't. [`camera`] covers the main stream.
 fn additional_stream(name: &str, state: &str, detail: &str) -> Option<Problem> {
     let what = || format!("stream {name} is not recorded, it is {}", state.replace('_', " "));
     (state != "recording" && state != super::NOT_SCHEDULED)
         .then(|| Problem::new(Kind::StreamNotRecorded, name, what(), detail))
 }
 
-/// `stream` is `SITE/CAMERA/STREAM`.
-fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Problem> {
+/// Returns a problem for each of a recorder's findings about a stream. `stream` is `SITE/CAMERA/STREAM`.
+fn stream_problems(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Problem> {
     let loss = found.frame_loss.map(|loss| {
         let what = format!("stream {stream} loses {} of its frames", loss.percent());
         Problem::about(Kind::FramesLost, stream, what, loss.cause.description())
@@ -229,15 +239,12 @@ fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Proble
             let what = format!("stream {stream} doesn't arrive by multicast");
             Problem::about(Kind::MulticastFails, stream, what, &format!("the camera {failure}"))
         });
-    loss.into_iter().chain(certificate).chain(card).chain(multicast).chain(flaws(
-        stream,
-        &format!("stream {stream}"),
-        &found.flaws,
-    ))
+    let flaws = flaw_problems(stream, &format!("stream {stream}"), &found.flaws);
+    loss.into_iter().chain(certificate).chain(card).chain(multicast).chain(flaws)
 }
 
-/// `name` is how messages call the subject.
-fn flaws(subject: &str, name: &str, flaws: &StreamFlaws) -> Vec<Problem> {
+/// Returns a problem for each flaw of a stream or camera. `subject` begins with `SITE/CAMERA`, and `name` is what messages call it.
+fn flaw_problems(subject: &str, name: &str, flaws: &StreamFlaws) -> Vec<Problem> {
     let camera = Vec::from_iter(subject.split('/').take(2)).join(" ");
     let other_device = flaws.other_device.as_ref().map(|other| other.explain(&camera));
     let all = [
@@ -254,13 +261,16 @@ fn flaws(subject: &str, name: &str, flaws: &StreamFlaws) -> Vec<Problem> {
         .collect()
 }
 
+/// Returns the problem that a stream is sent live instead of around events, because no detector works.
 fn without_detector(site: &str, stream: &str) -> Problem {
     let name = format!("{site}/{stream}");
     let what = format!("stream {name} is sent live instead of around events");
     Problem::about(Kind::SentWithoutDetector, &name, what, "no detector of its camera works")
 }
 
-fn protection(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
+/// Returns the problems with standbys: cameras and modules that they don't protect, flaws in what they receive, and passwords that a
+/// revoked node may know.
+fn protection_problems(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (name, exposed) in &hub.new_passwords {
         let what = format!("the cameras of site {name} need new passwords");
@@ -279,16 +289,17 @@ fn protection(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         problems.push(Problem::about(Kind::FramesLost, name, what, why));
     }
     for (name, found) in &hub.standby_flaws {
-        problems.extend(flaws(name, &format!("camera {name} at its standby"), found));
+        problems.extend(flaw_problems(name, &format!("camera {name} at its standby"), found));
     }
     problems.extend(modules::unprotected(&hub.standby_cameras));
     problems
 }
 
-fn machine(name: &str, site: &SiteLink) -> Vec<Problem> {
+/// Returns the problems that the hub sees with a site's machine: two agents under one name, a restore that can't go on, a wrong clock.
+fn machine_problems(name: &str, site: &SiteLink) -> Vec<Problem> {
     let mut problems = Vec::new();
-    if let Some([one, other]) = site.twins.as_deref() {
-        let why = format!("at {} and {}: stop one of them", one.address, other.address);
+    if let Some([first, second]) = site.twins.as_deref() {
+        let why = format!("at {} and {}: stop one of them", first.address, second.address);
         problems.push(Problem::about(Kind::Twins, name, format!("two agents run as site {name}"), &why));
     }
     if site.needs_restore_approval {
@@ -301,11 +312,13 @@ fn machine(name: &str, site: &SiteLink) -> Vec<Problem> {
         let why = "their oldest entries are pruned, and its agent is too old to do without them";
         problems.push(Problem::about(Kind::TooOldForPruning, name, what, why));
     }
-    problems.extend(clock(name, site.clock_offset_us));
+    problems.extend(clock_problem(name, site.clock_offset_us));
     problems
 }
 
-fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
+/// Returns the problems of a site's connection to the hub, and of the streams that the site reports over it. For a site that isn't
+/// connected, that is the only problem returned.
+fn link_problems(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
     if !site.connected {
         let (kind, what) = match site.interruption {
             None => (Kind::SiteAway, format!("site {name} is disconnected")),
@@ -319,23 +332,26 @@ fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
         return vec![Problem::about(kind, name, what, &site.detail).since(site.since_us)];
     }
     let mut problems = Vec::from_iter(site.backlog_grows_since_us.map(|since| {
-        let (what, why) = (format!("the backlog of site {name} only grows"), "it records more than arrives");
+        let what = format!("the backlog of site {name} only grows");
+        let why = "it records more than arrives";
         Problem::about(Kind::BacklogGrows, name, what, why).since(since)
     }));
-    let heard = site.last_beat_us.max(site.since_us);
-    if now.since(heard) > HEARTBEAT_AGE_MAX {
-        let silent = human::duration(now.since(heard));
+    let last_heard = site.last_beat_us.max(site.since_us);
+    if now.since(last_heard) > HEARTBEAT_AGE_MAX {
+        let silent = human::duration(now.since(last_heard));
         let what = format!("site {name} is connected, but has sent no heartbeat for {silent}");
-        problems.push(Problem::about(Kind::NoHeartbeat, name, what, "").since(heard));
+        problems.push(Problem::about(Kind::NoHeartbeat, name, what, "").since(last_heard));
     }
-    problems.extend(site.outlook.first_loss_us.map(|at| loss(name, "footage", at.since(now))));
+    problems.extend(site.outlook.first_loss_us.map(|at| loss_problem(name, "footage", at.since(now))));
     for stream in &site.cameras {
-        problems.extend(findings(&format!("{name}/{}", stream.stream), &stream.findings));
+        problems.extend(stream_problems(&format!("{name}/{}", stream.stream), &stream.findings));
     }
-    let unwatched = site.cameras.iter().filter(|stream| stream.sent_without_detector);
-    problems.extend(unwatched.map(|stream| without_detector(name, &stream.stream)));
+    let lacking_detector = site.cameras.iter().filter(|stream| stream.sent_without_detector);
+    problems.extend(lacking_detector.map(|stream| without_detector(name, &stream.stream)));
+    // A stream that follows another stream of the same camera is an additional one.
     for pair in site.cameras.windows(2).filter(|pair| pair[1].state != "recording") {
-        let (previous, stream) = (&pair[0], &pair[1]);
+        let previous = &pair[0];
+        let stream = &pair[1];
         if previous.stream.split('/').next() == stream.stream.split('/').next() {
             let problem =
                 additional_stream(&format!("{name}/{}", stream.stream), &stream.state, &stream.detail);
@@ -346,6 +362,7 @@ fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
     problems
 }
 
+/// Returns a problem if footage that the hub has received waits much longer than usual for the object store.
 fn store_overdue(agent: &AgentStatus, now: UnixMicros) -> Option<Problem> {
     let since = agent.uplink.store_overdue_since_us?;
     let what = format!(
@@ -359,20 +376,23 @@ fn store_overdue(agent: &AgentStatus, now: UnixMicros) -> Option<Problem> {
     Some(Problem::new(Kind::HubDoesNotStore, "", what, &left.unwrap_or_default()).since(since))
 }
 
+/// Sums up a site's forecast of lost footage in one problem. Returns `None` if no loss is predicted.
 fn expected_loss(site: &str, losses: &[PredictedFootageLoss], now: UnixMicros) -> Option<Problem> {
     let first = losses.iter().map(|loss| loss.at).min()?;
     let bytes = losses.iter().map(|loss| loss.period.bytes).sum();
-    Some(loss(site, &human::bytes(bytes), first.since(now)))
+    Some(loss_problem(site, &human::bytes(bytes), first.since(now)))
 }
 
-fn loss(site: &str, amount: &str, after: Duration) -> Problem {
+/// Returns the problem that a site will delete `amount` before sending it to the hub. `after` is the time until that begins.
+fn loss_problem(site: &str, amount: &str, after: Duration) -> Problem {
     let after = human::duration(after);
     let what =
         format!("{amount} of site {site} will be deleted before it is sent to the hub, beginning in {after}");
     Problem::about(Kind::WillBeLost, site, what, "`holdfast reconcile` at the site lists it")
 }
 
-fn clock(name: &str, offset_us: Option<i64>) -> Option<Problem> {
+/// Returns a problem if a site's clock is so far from the hub's that somebody should set it.
+fn clock_problem(name: &str, offset_us: Option<i64>) -> Option<Problem> {
     let offset = offset_us.map(ClockOffset).filter(|offset| offset.is_notable(false))?;
     let why = "recordings get the hub's time; set the clock there, or have NTP do it";
     Some(Problem::about(Kind::ClockOff, name, format!("the clock of site {name} is {offset}"), why))
