@@ -211,7 +211,7 @@ impl Site {
             end: segment.end,
             bytes: segment.bytes,
             expires: None,
-            kept: Self::is_held(name),
+            is_held: Self::is_held(name),
         }
     }
 }

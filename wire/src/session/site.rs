@@ -27,6 +27,7 @@ pub use super::backlog::{Precedence, PreferredSegment};
 pub use super::ledger_summary::{LedgerSummary, LivePart, OwnHead};
 pub use super::owed::{NeedsNewOffer, OwedEntries};
 
+/// The limits on what a [`SiteSession`] queues and sends at once.
 #[derive(Clone, Debug)]
 pub struct SiteSessionLimits {
     /// If the oldest queued live part is older than this, the queue is dropped, and its parts are sent as
@@ -57,7 +58,7 @@ pub enum SiteAction {
         ledger: LedgerId,
         /// If this entry isn't a segment, there is nothing to send.
         seq: Seq,
-        /// Was it requested by the hub? Then it is sent before other backlog.
+        /// Whether the hub has requested the segment, which is then sent before other backlog.
         requested: bool,
     },
     /// Store that the vault has these entries, durably.
@@ -67,22 +68,26 @@ pub enum SiteAction {
         /// If set, replace what was stored before: the vault has listed everything that it has.
         all: bool,
     },
-    /// All entries of the ledger that the hub has received and not acknowledged, in place of those named before. They are no
-    /// backlog while this connection lasts, and must not be deleted.
+    /// These are all entries of the ledger that the hub has received and not acknowledged; they replace the set that was reported
+    /// before. They are no backlog while this connection lasts, and must not be deleted.
     Received { ledger: LedgerId, seqs: RangeSet },
-    /// The hub has these parts. Only used to measure the delay.
+    /// The hub has these parts of a segment. This serves only to measure the delay.
     TailAcked { ledger: LedgerId, segment: SegmentNumber, parts: RangeSet },
-    /// The two sides have different entries in this ledger. It isn't sent any more, and an operator has to
-    /// look at it.
+    /// The two sides have different entries in this ledger, or the hub has refused it. The ledger isn't sent any more, and an
+    /// operator has to look at it.
     Quarantined { ledger: LedgerId, detail: String },
     /// The hub has refused the session.
     Refused(proto::Refuse),
 }
 
+/// How far a session has got in its handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
+    /// The site waits for the hub's Welcome.
     Greeting,
+    /// The site has offered its ledgers, and waits for the end of the hub's answer.
     Offering,
+    /// The hub has answered the offer, so entries and footage are sent.
     Running,
 }
 
@@ -91,31 +96,37 @@ pub(super) enum Phase {
 pub struct SiteSession {
     pub(super) limits: SiteSessionLimits,
     pub(super) policies: SessionPolicies,
-    /// The hub would take the ledgers of cards for runs of the recorder, so it isn't told of them.
+    /// The ledgers of cards aren't offered, because this hub would take them for runs of the recorder.
     pub(super) withholds_cards: bool,
+    /// The hub understands a `Pruned` message in place of entries.
     pub(super) hub_knows_pruning: bool,
+    /// The hub discards parts that only fill the line for a measurement.
     pub(super) hub_discards_filler: bool,
+    /// The entries around events, whose footage is sent although their stream isn't sent as a whole.
     pub(super) owed: OwedEntries,
-    /// Is a transfer window for scheduled streams open?
+    /// Whether a transfer window for scheduled streams is open.
     pub(super) window: bool,
     pub(super) is_backlog_stopped: bool,
     pub(super) phase: Phase,
+    /// The vault and its generation, as the hub's Welcome names them. Acknowledgements that name another don't count.
     pub(super) vault: Option<(VaultId, u64)>,
     /// Ledgers in which something may be left to exchange.
     pub(super) ledgers: BTreeMap<LedgerId, Ledger>,
-    /// All other ledgers.
+    /// The ledgers that are believed to be equal at the hub, and are offered only as a digest.
     pub(super) settled: SettledOffers,
     pub(super) jobs: BacklogJobs,
+    /// The actions that [`Self::poll_output`] has yet to return.
     pub(super) out: VecDeque<SiteAction>,
 }
 
 impl SiteSession {
-    /// Begins a session and queues the Hello. Its policies also apply here.
+    /// Begins a session and queues the Hello. The session obeys the policies that the Hello announces.
     pub fn new(hello: proto::Hello, ledgers: Vec<LedgerSummary>, limits: SiteSessionLimits) -> Self {
         Self::owing(hello, ledgers, OwedEntries::default(), limits)
     }
 
-    /// Likewise, for a site with streams that are sent around events.
+    /// Begins a session as [`Self::new`] does, for a site with streams that are sent around events. `owed` lists the entries around
+    /// those events.
     pub fn owing(
         hello: proto::Hello,
         ledgers: Vec<LedgerSummary>,
@@ -151,7 +162,8 @@ impl SiteSession {
         self.window = open;
     }
 
-    /// While the backlog is stopped, only segments that the hub requests begin. Those under way are finished.
+    /// Stops or resumes the backlog. While it is stopped, only segments that the hub requests begin. Segments under way are
+    /// finished.
     pub fn stop_backlog(&mut self, is_stopped: bool) {
         self.is_backlog_stopped = is_stopped;
     }
@@ -162,14 +174,16 @@ impl SiteSession {
         self.jobs.set_backlog_order(order.into_iter().collect());
     }
 
-    /// Within a connection, what was owed once stays owed.
+    /// Sets the entries around events whose footage the site owes the hub. Within a connection, what was owed once stays owed.
+    ///
+    /// Returns [`NeedsNewOffer`] if footage is now owed of a ledger that this connection has offered only in the digest.
     pub fn set_owed(&mut self, owed: OwedEntries) -> Result<(), NeedsNewOffer> {
         let before = std::mem::replace(&mut self.owed, owed);
         let mut result = Ok(());
         for ledger in self.owed.changed_since(&before) {
             if let Some(view) = self.ledgers.get_mut(ledger) {
-                let new = view.owe(self.owed.of(ledger));
-                let latest: Vec<_> = new.values().rev().take(URGENT_MAX).collect();
+                let newly_owed = view.owe(self.owed.of(ledger));
+                let latest: Vec<_> = newly_owed.values().rev().take(URGENT_MAX).collect();
                 latest.into_iter().rev().for_each(|seq| self.jobs.send_soon(ledger, Seq(seq)));
             } else if self.settled.get(ledger).is_some_and(|facts| self.owed.has_unacked(facts)) {
                 result = Err(NeedsNewOffer);
@@ -178,6 +192,7 @@ impl SiteSession {
         result
     }
 
+    /// Begins to track these ledgers individually, each with its policy and its owed entries.
     pub(super) fn add_ledgers(&mut self, ledgers: impl IntoIterator<Item = LedgerSummary>) {
         for facts in ledgers {
             let policy = self.policies.of(&facts.ledger);
@@ -187,7 +202,7 @@ impl SiteSession {
         }
     }
 
-    /// The next thing to do, if any.
+    /// Returns the next thing that the caller has to do, if any.
     pub fn poll_output(&mut self) -> Option<SiteAction> {
         match self.out.pop_front() {
             // Split only now, since a pruned range can be of any length.
@@ -202,8 +217,8 @@ impl SiteSession {
         }
     }
 
-    /// The next entries to send are in this pruned range. Returns whether to send a `Pruned` in its place. If not, the hub wouldn't
-    /// understand it, and nothing more of the ledger is sent in this connection.
+    /// Skips a pruned range, in which the next entries to send lie. Returns whether to send a `Pruned` in their place. If not, the
+    /// hub wouldn't understand that message, and nothing more of the ledger is sent in this connection.
     #[must_use]
     pub fn reach_pruned(&mut self, ledger: &LedgerId, pruned: Range<u64>) -> bool {
         let skipped_to = if self.hub_knows_pruning { pruned.end } else { u64::MAX };
@@ -225,7 +240,7 @@ impl SiteSession {
         self.hub_knows_pruning
     }
 
-    /// Has the hub answered the offer completely?
+    /// Returns whether the hub has answered the offer completely.
     pub fn is_running(&self) -> bool {
         self.phase == Phase::Running
     }
@@ -236,12 +251,12 @@ impl SiteSession {
         self.ledgers.values().map(|view| view.unacked().len()).sum()
     }
 
-    /// The number of those that the hub hasn't received either.
+    /// The number of [`Self::unacked`] entries that the hub hasn't received either.
     pub fn unreceived(&self) -> u64 {
         self.ledgers.values().map(|view| view.unacked().difference(&view.received).len()).sum()
     }
 
-    /// The number of entries around events that the hub hasn't received, of the streams that have any.
+    /// Returns, for each stream that owes entries around events, how many of them the hub hasn't received.
     pub fn owed_by_stream(&self) -> BTreeMap<StreamId, u64> {
         let mut streams = BTreeMap::new();
         for (ledger, view) in self.ledgers.iter().filter(|(_, view)| !view.owed.is_empty()) {
@@ -250,7 +265,8 @@ impl SiteSession {
         streams
     }
 
-    /// The footage that the hub waits for although it isn't sent as a whole: what it has requested, and what is owed.
+    /// Returns the entries whose footage the hub waits for, even if their stream isn't sent as a whole: those that it has
+    /// requested, and those that are owed.
     pub fn awaited(&self) -> OwedEntries {
         let mut awaited = OwedEntries::default();
         for (ledger, view) in &self.ledgers {
@@ -259,7 +275,7 @@ impl SiteSession {
         awaited
     }
 
-    /// Is there backlog to be sent now?
+    /// Returns whether there is backlog to be sent now.
     pub fn has_backlog(&self) -> bool {
         !self.jobs.is_idle() || self.ledgers.values().any(|ledger| ledger.next_backlog(self.window).is_some())
     }
@@ -277,11 +293,12 @@ impl SiteSession {
         self.add_ledgers([facts]);
     }
 
-    /// A part was recorded. Returns whether it was queued to be sent live. If the queue is too old, it is
-    /// dropped. Of a stream that is sent around events, pass only the segments that are around one; of a partner's
-    /// copy, only those that the hub needs now.
+    /// Queues a newly recorded part to be sent live, and returns whether it was queued. A queue that is too old is dropped.
+    ///
+    /// Of a stream that is sent around events, pass only the segments that are around an event. Of a partner's copy, pass only the
+    /// segments that the hub needs now.
     pub fn part_recorded(&mut self, ledger: &LedgerId, part: LivePart) -> bool {
-        let behind = self.live_age_max();
+        let age_max = self.live_age_max();
         let Some(view) = self.ledgers.get_mut(ledger).filter(|view| !view.quarantined) else { return false };
         if !matches!(view.policy.replicate, ReplicationMode::Live | ReplicationMode::Events) {
             return false;
@@ -294,7 +311,8 @@ impl SiteSession {
             return false; // the hub has it from an earlier connection, or it is being sent as backlog
         }
         // The queue is also limited before the hub has answered.
-        if view.live.front().is_some_and(|front| part.since.saturating_duration_since(front.since) > behind) {
+        if view.live.front().is_some_and(|front| part.since.saturating_duration_since(front.since) > age_max)
+        {
             view.drop_live_queue();
             return false;
         }
@@ -325,7 +343,7 @@ impl SiteSession {
                 if view.parts.contains_key(&number) {
                     view.owe(&RangeSet::from(seq.0..seq.0 + 1));
                 }
-                // A segment that stays at the site, or that the line has no room for, would never be removed from the list.
+                // A segment that stays at the site, or that the line has no room for, would never be removed from `view.seqs`.
                 let is_left_out = self.jobs.is_thin && !view.parts.contains_key(&number);
                 if !(view.policy.replicate.stays_at_site() || is_left_out) || view.owed.contains(seq.0) {
                     view.seqs.insert(number, seq);
@@ -362,14 +380,14 @@ impl SiteSession {
         }
     }
 
-    /// The next live part of a ledger, oldest first. If the queue is too old, it is dropped.
+    /// Takes the oldest live part from a ledger's queue. A queue that is too old is dropped instead.
     pub fn next_live(&mut self, ledger: &LedgerId, now: Instant) -> Option<LivePart> {
         if self.phase != Phase::Running {
             return None;
         }
-        let behind = self.live_age_max();
+        let age_max = self.live_age_max();
         let view = self.ledgers.get_mut(ledger)?;
-        let late = view.live.front().is_some_and(|part| now.saturating_duration_since(part.since) > behind);
+        let late = view.live.front().is_some_and(|part| now.saturating_duration_since(part.since) > age_max);
         if late {
             view.drop_live_queue();
         }
@@ -383,7 +401,7 @@ impl SiteSession {
         view.drop_live_queue();
     }
 
-    /// The parts of a committed segment that the hub still needs. They count as sent from now on.
+    /// Returns the parts of a committed segment that the hub still needs. They count as sent from now on.
     pub fn missing(&mut self, ledger: &LedgerId, segment: &proto::Segment) -> RangeSet {
         let number = SegmentNumber(segment.number);
         let known = |ledger: &LedgerId, number: SegmentNumber| {
@@ -394,7 +412,7 @@ impl SiteSession {
         if view.sent_whole.contains(number.0) {
             return RangeSet::new();
         }
-        // If the hub has discarded the parts, this includes those under the old name.
+        // Parts sent under the segment's name before a crash count too, unless the hub has discarded the segment's parts.
         if !view.resends.contains_key(&number)
             && let Some((before, number)) = recovered_from(segment)
         {
@@ -452,18 +470,19 @@ impl SiteSession {
     }
 }
 
-/// The name that a segment had before a crash.
+/// Returns the name that a recovered segment had before the crash.
 pub fn recovered_from(segment: &proto::Segment) -> Option<(LedgerId, SegmentNumber)> {
     segment.recovered_from.as_ref().and_then(parse_segment_name)
 }
 
-/// A segment's name in a message, if it is valid.
+/// Parses a segment's name in a message. Returns `None` if the name is invalid.
 pub fn parse_segment_name(name: &proto::SegmentName) -> Option<(LedgerId, SegmentNumber)> {
     let ledger = proto::Ledger { origin: name.origin.clone(), stream: name.stream.clone() };
     LedgerId::from_proto(Some(&ledger)).ok().map(|ledger| (ledger, SegmentNumber(name.number)))
 }
 
+/// Returns the ids of the ledgers that a Have lists, in its order.
 pub fn ledgers_in_have(have: &proto::Have) -> Result<Vec<LedgerId>, NameError> {
     let mut names = LedgerNameCodec::default();
-    have.ledgers.iter().map(|held| names.read(held.ledger.as_ref())).collect()
+    have.ledgers.iter().map(|listed| names.read(listed.ledger.as_ref())).collect()
 }

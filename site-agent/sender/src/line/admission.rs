@@ -1,6 +1,6 @@
 //! Chooses the segments that are sent live when the line can't carry all streams. Pure.
 //!
-//! The choice is made when a segment begins, and holds until its end, since the hub can export only whole segments. The smallest
+//! The choice is made when a segment begins, and stands until its end, since the hub can export only whole segments. The smallest
 //! stream of each camera comes first, then streams with an event, then the others by priority. Rates are in payload bytes per second.
 
 use std::cmp::Reverse;
@@ -34,9 +34,10 @@ pub(crate) enum Rank {
 /// A part that has just been recorded, and what applies to its stream.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecordedPart {
+    /// The part's number within its segment. The header is part 0.
     pub(crate) number: u32,
     pub(crate) bytes: usize,
-    /// The arrival of its last frame. For a segment's header, that of the segment's first frame.
+    /// When the part's last frame arrived. For a segment's header, it is when the segment's first frame arrived.
     pub(crate) end: UnixMicros,
     pub(crate) priority: u8,
     /// The stream is configured to be sent live all the time.
@@ -47,15 +48,15 @@ pub(crate) struct RecordedPart {
 /// What the line offers at present.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Conditions {
-    /// What live streams may send. `None` if no limit is known.
+    /// The rate at which live streams may send, or `None` if no limit is known.
     pub(crate) capacity: Option<f64>,
     /// Some live part has waited much longer than usual.
     pub(crate) is_late: bool,
     /// The ledgers that are still sending parts of several seconds ago.
     pub(crate) behind: BTreeSet<LedgerId>,
-    /// What fetched and held footage can use. Only the smallest streams come before it.
+    /// The rate that fetched footage and footage under a hold can use. Only the smallest streams come before such footage.
     pub(crate) for_requests: f64,
-    /// What preferred backlog can use. Streams with an event come before it too.
+    /// The rate that preferred backlog can use. The smallest streams and those with an event come before that backlog.
     pub(crate) for_backlog: f64,
 }
 
@@ -64,24 +65,30 @@ pub(crate) struct Conditions {
 pub(crate) struct Fit {
     /// The rate of all continuous streams.
     pub(crate) wanted: f64,
+    /// The number of cameras that have a continuous stream.
     pub(crate) cameras: usize,
+    /// The number of cameras whose smallest stream fits.
     pub(crate) live: usize,
+    /// The number of cameras whose continuous streams all fit.
     pub(crate) in_full: usize,
 }
 
+/// The measured rate of one stream, and what was decided about its latest segment.
 #[derive(Debug)]
 struct Stream {
     latest: RecordedPart,
-    heard: Instant,
+    /// When the latest part was observed.
+    last_part_at: Instant,
     /// The recent bytes and the time that they cover. Both fade at the same pace.
     bytes: f64,
     seconds: f64,
-    /// Its policy lets the open segment go live.
+    /// The stream's policy lets its open segment go live.
     is_offered: bool,
     /// The latest segment that was admitted or refused.
     decided: Option<SegmentNumber>,
-    /// The next part of that segment, if it was admitted.
+    /// The next part of the `decided` segment, or `None` if that segment wasn't admitted.
     next_part: Option<u32>,
+    /// When a segment of the stream was last admitted.
     last_turn: Option<Instant>,
     rank: Rank,
 }
@@ -91,6 +98,7 @@ impl Stream {
         self.bytes / self.seconds.max(1.0)
     }
 
+    /// Returns the rate that must be free for this stream to be chosen, which includes a margin unless it is live already.
     fn room_needed(&self) -> f64 {
         self.rate() * if self.next_part.is_some() { 1.0 } else { NEWCOMER_MARGIN }
     }
@@ -98,7 +106,7 @@ impl Stream {
 
 type Streams<'a> = Vec<(&'a LedgerId, &'a Stream)>;
 
-/// The streams of one site, and which of them are live. It outlasts connections.
+/// The streams of one site, and which of them are live. This state outlasts connections.
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
     streams: BTreeMap<LedgerId, Stream>,
@@ -107,11 +115,11 @@ pub(crate) struct Admission {
 }
 
 impl Admission {
-    /// Takes note of a part of any stream, whether it may be sent or not.
+    /// Updates a stream's rate with a recorded part. Call it for every part, whether that may be sent or not.
     pub(crate) fn observe(&mut self, now: Instant, ledger: &LedgerId, part: RecordedPart) {
         let stream = self.streams.entry(ledger.clone()).or_insert(Stream {
             latest: part,
-            heard: now,
+            last_part_at: now,
             bytes: 0.0,
             seconds: 0.0,
             is_offered: false,
@@ -123,16 +131,16 @@ impl Admission {
         // A pause, or a step of the clock, says nothing about the rate.
         if (stream.latest.end..stream.latest.end + ENDED_AFTER).contains(&part.end) {
             let length = part.end.since(stream.latest.end).as_secs_f64();
-            let kept = (-length / RATE_PERIOD_S).exp();
-            stream.bytes = stream.bytes * kept + part.bytes as f64;
-            stream.seconds = stream.seconds * kept + length;
+            let decay = (-length / RATE_PERIOD_S).exp();
+            stream.bytes = stream.bytes * decay + part.bytes as f64;
+            stream.seconds = stream.seconds * decay + length;
         }
         stream.is_offered &= part.number > 0;
         stream.latest = part;
-        stream.heard = now;
+        stream.last_part_at = now;
     }
 
-    /// A new connection offers the open segments again from their beginning.
+    /// Prepares for a new connection, which offers the open segments again from their beginning.
     pub(crate) fn reconnect(&mut self) {
         self.conditions.behind.clear();
         for stream in self.streams.values_mut() {
@@ -140,9 +148,11 @@ impl Admission {
         }
     }
 
-    /// A line counts as thin only once live footage is really late, so that a wrong measurement alone holds nothing back.
+    /// Takes the line's present conditions, forgets the streams that have ended, and ranks the others again.
+    ///
+    /// A line counts as thin only once live footage is really late, so that a wrong measurement alone delays nothing.
     pub(crate) fn set_conditions(&mut self, now: Instant, conditions: Conditions) {
-        self.streams.retain(|_, stream| now.saturating_duration_since(stream.heard) < ENDED_AFTER);
+        self.streams.retain(|_, stream| now.saturating_duration_since(stream.last_part_at) < ENDED_AFTER);
         self.conditions = conditions;
         let offered: f64 = self.streams.values().filter(|stream| stream.is_offered).map(Stream::rate).sum();
         self.is_thin = offered > self.room() && (self.is_thin || self.conditions.is_late);
@@ -157,7 +167,7 @@ impl Admission {
         self.streams.get(ledger).map_or(Rank::Other, |stream| stream.rank)
     }
 
-    /// Whether to send this part live, which its policy allows. No part is admitted twice.
+    /// Returns whether to send this part live. Call it only if the stream's policy allows that. No part is admitted twice.
     pub(crate) fn admit(
         &mut self,
         now: Instant,
@@ -191,6 +201,7 @@ impl Admission {
         self.streams.get(ledger).is_some_and(is_due) && self.decide(now, ledger, segment)
     }
 
+    /// Admits or refuses a segment, and returns whether it was admitted.
     fn decide(&mut self, now: Instant, ledger: &LedgerId, segment: SegmentNumber) -> bool {
         if let Some(stream) = self.streams.get_mut(ledger) {
             stream.is_offered = true;
@@ -204,6 +215,7 @@ impl Admission {
         is_admitted
     }
 
+    /// Ranks the streams again, and returns whether this ledger's stream may begin a segment on a thin line.
     fn fits(&mut self, ledger: &LedgerId) -> bool {
         self.rank_streams();
         match self.rank(ledger) {
@@ -213,13 +225,15 @@ impl Admission {
         }
     }
 
+    /// Returns the rate that all live streams together may take, which is infinite if no limit is known.
     fn room(&self) -> f64 {
         self.conditions.capacity.map_or(f64::INFINITY, |capacity| capacity * LIVE_SHARE)
     }
 
-    /// Divides the streams that `count` into the smallest continuous one of each camera and the others, both by priority.
-    fn split(&self, counts: impl Fn(&Stream) -> bool) -> (Streams<'_>, Streams<'_>) {
-        let mut streams: Streams<'_> = self.streams.iter().filter(|(_, stream)| counts(stream)).collect();
+    /// Divides the streams that `include` accepts into the smallest continuous stream of each camera and the others. Both lists are
+    /// sorted by priority, the highest first.
+    fn split(&self, include: impl Fn(&Stream) -> bool) -> (Streams<'_>, Streams<'_>) {
+        let mut streams: Streams<'_> = self.streams.iter().filter(|(_, stream)| include(stream)).collect();
         streams.sort_by(|(_, one), (_, other)| one.rate().total_cmp(&other.rate()));
         let mut cameras = BTreeSet::new();
         let (mut smallest, mut others): (Streams<'_>, Streams<'_>) =
@@ -232,6 +246,8 @@ impl Admission {
         (smallest, others)
     }
 
+    /// Gives every stream its [`Rank`]. On a thin line, the room that the smallest streams and requests leave goes first to streams
+    /// with an event, and then to the others by priority.
     fn rank_streams(&mut self) {
         let (smallest, mut others) = self.split(|stream| stream.is_offered);
         let mut ranks: BTreeMap<LedgerId, Rank> =
@@ -242,8 +258,8 @@ impl Admission {
             let reserved = if stream.latest.has_event { 0.0 } else { self.conditions.for_backlog };
             if stream.room_needed() + reserved <= left {
                 left -= stream.rate();
-                ranks
-                    .insert(ledger.clone(), if stream.latest.has_event { Rank::Event } else { Rank::Chosen });
+                let rank = if stream.latest.has_event { Rank::Event } else { Rank::Chosen };
+                ranks.insert(ledger.clone(), rank);
             }
         }
         for (ledger, stream) in &mut self.streams {
@@ -251,8 +267,10 @@ impl Admission {
         }
     }
 
-    /// Whether a camera's smallest stream may begin a segment. If they don't all fit, room is kept for those that have waited
-    /// longer, and requests get up to half of the line. A stream that is larger than the line gets all of it until its segment is through.
+    /// Returns whether a camera's smallest stream may begin a segment.
+    ///
+    /// If the smallest streams don't all fit, room is kept for those that have waited longer, and requests get up to half of the
+    /// line. A stream that is larger than the line gets the whole line until its segment is through.
     fn has_turn(&self, asking: &LedgerId) -> bool {
         let (smallest, _) = self.split(|stream| stream.is_offered);
         if total_rate(&smallest) <= self.room() {
@@ -268,12 +286,12 @@ impl Admission {
         total_rate(&sending) + total_rate(&waiting[..=place]) <= room || (place == 0 && sending.is_empty())
     }
 
-    /// The rate of all streams, also of those that stay at the site.
+    /// Returns the total rate of all streams, including those that stay at the site.
     pub(crate) fn recorded_rate(&self) -> f64 {
         self.streams.values().map(Stream::rate).sum()
     }
 
-    /// The continuous streams, and whether each is the smallest of a camera that has several.
+    /// Returns the continuous streams, and whether each is the smallest of a camera that has several.
     pub(crate) fn continuous(&self) -> impl Iterator<Item = (&LedgerId, bool)> {
         let (smallest, others) = self.split(|stream| stream.latest.is_continuous);
         let with_several: BTreeSet<&str> = others.iter().map(|&(ledger, _)| ledger.stream.camera()).collect();
@@ -283,7 +301,8 @@ impl Admission {
         smallest.chain(others.into_iter().map(|(ledger, _)| (ledger, false)))
     }
 
-    /// What fits a line of this rate while there are neither events nor requests.
+    /// Returns how many cameras fit a line of this capacity while there are neither events nor requests. Unless the line counts as
+    /// thin, they all fit.
     pub(crate) fn fit(&self, capacity: Option<f64>) -> Fit {
         let (smallest, others) = self.split(|stream| stream.latest.is_continuous);
         let mut left =

@@ -94,7 +94,7 @@ fn waiting(
         let waiting = blocks.map(|block| {
             let other_time = dating.other_time(block.first.0..block.last.0 + 1, (block.start, block.end));
             let aged_from = other_time.map_or(block.end, |(_, end)| end.max(block.end));
-            let kept = rules.is_some_and(|rules| rules.keeps(now, &camera, block.start, block.end));
+            let is_held = rules.is_some_and(|rules| rules.keeps(now, &camera, block.start, block.end));
             let segments = PendingSegments {
                 ledger: ledger.clone(),
                 seq: block.first,
@@ -106,8 +106,8 @@ fn waiting(
                 start: block.start,
                 end: block.end,
                 bytes: block.bytes,
-                expires: age.filter(|_| !kept && aged_from < UnixMicros::MAX).map(|age| aged_from + age),
-                kept,
+                expires: age.filter(|_| !is_held && aged_from < UnixMicros::MAX).map(|age| aged_from + age),
+                is_held,
             };
             (segments, unsent.is_received(block, received.get(ledger)))
         });
@@ -156,7 +156,7 @@ pub fn retention_headroom_bytes(
     let marks = rules.marks.filter(|_| rules.unacked == UnackedPolicy::Free && rules.acked_by_hub)?;
     let free = archive.recordable_bytes(marks.low);
     let held = archive.stored_bytes();
-    let unacked: u64 = waiting.iter().filter(|one| !one.kept).map(|one| one.bytes).sum();
+    let unacked: u64 = waiting.iter().filter(|one| !one.is_held).map(|one| one.bytes).sum();
     Some(free + held.saturating_sub(unacked).saturating_sub(kept))
 }
 
@@ -253,7 +253,7 @@ impl BacklogPlanner {
         // Unstored footage is deleted after the backlog that is older, and so takes room from it.
         let oldest = waiting.iter().map(|one| one.start).min().unwrap_or(UnixMicros::MAX);
         let later: u64 =
-            unstored.iter().filter(|one| !one.kept && one.start > oldest).map(|one| one.bytes).sum();
+            unstored.iter().filter(|one| !one.is_held && one.start > oldest).map(|one| one.bytes).sum();
         let room = rules.as_ref().and_then(|(rules, kept)| {
             Some(retention_headroom_bytes(&self.archive, rules, *kept, &waiting)?.saturating_sub(later))
         });

@@ -2,8 +2,7 @@
 //!
 //! The forecast assumes that cameras keep recording at the rate of the waiting segments and have precedence, that the link
 //! keeps its last measured capacity, and that limits and windows apply as configured. A link that is cut is taken to stay so.
-//! Space is freed as in
-//! [`archive::retention::plan`]: acknowledged segments before others, oldest first.
+//! Space is freed as in [`archive::retention::plan`]: acknowledged segments before others, oldest first.
 //!
 //! Segments are sent in this order: first those under a hold, then by priority, then those that are deleted first and can still
 //! arrive in time. The others are sent only when nothing else is waiting.
@@ -21,23 +20,23 @@ use super::link_schedule::{HORIZON_S, LinkSchedule, LinkScheduleInterval};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PendingSegments {
     pub ledger: LedgerId,
-    /// The first segment's entry.
+    /// The entry of the first segment.
     pub seq: Seq,
-    /// The last segment's entry.
+    /// The entry of the last segment.
     pub last: Seq,
     pub segments: u64,
     pub priority: u8,
-    /// Whether it is sent only during transfer windows.
+    /// Whether the stream is sent only during transfer windows.
     pub scheduled: bool,
-    /// Whether the run that recorded it has ended.
+    /// Whether the recorder's run that recorded the footage has ended.
     pub ended: bool,
     pub start: UnixMicros,
     pub end: UnixMicros,
     pub bytes: u64,
-    /// When retention deletes it because of its age.
+    /// When retention deletes the footage because of its age.
     pub expires: Option<UnixMicros>,
-    /// Whether it is under a hold, so that it isn't deleted to free space either.
-    pub kept: bool,
+    /// Whether the footage is under a hold, so that it is deleted neither for its age nor to free space.
+    pub is_held: bool,
 }
 
 /// The input of the plan.
@@ -45,7 +44,7 @@ pub struct PendingSegments {
 pub struct BacklogInputs {
     pub now: UnixMicros,
     pub waiting: Vec<PendingSegments>,
-    /// Last measured capacity of the link, in payload bytes per second.
+    /// The last measured capacity of the link, in payload bytes per second.
     pub carried: Option<f64>,
     /// Consecutive periods with their limits for the backlog.
     pub periods: Vec<LinkScheduleInterval>,
@@ -53,13 +52,14 @@ pub struct BacklogInputs {
     pub room: Option<u64>,
 }
 
+/// The order in which the backlog is sent, with a forecast of how long that takes and of what is lost.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BacklogPlan {
     /// Number of waiting segments.
     pub segments: u64,
     /// Size of all waiting segments.
     pub bytes: u64,
-    /// All waiting segments, by stream and time.
+    /// The waiting segments, merged into periods of consecutive footage of one stream.
     pub pieces: Vec<FootagePeriod>,
     /// Rate at which the backlog can currently be sent, in bytes per second; `None` if unknown.
     pub rate: Option<f64>,
@@ -69,15 +69,15 @@ pub struct BacklogPlan {
     pub lost: Vec<PredictedFootageLoss>,
     /// How long the oldest segment has been waiting.
     pub lag: Duration,
-    /// Segments that have arrived, and wait for the hub's object store. Nothing else here counts them.
+    /// The segments that have arrived at the hub, and wait for its object store. The figures of the backlog leave them out.
     pub unstored: Option<UnstoredFootage>,
-    /// How long ago the oldest of those has ended.
+    /// How long ago the oldest unstored segment ended.
     pub unstored_age: Duration,
-    /// The next segments to send, in this order. Limited, and without those that can't arrive in time.
+    /// The next segments to send, in this order. The list has a limited length, and omits segments that can't arrive in time.
     pub send_order: Vec<(LedgerId, Seq)>,
     /// The segments that were planned.
     pub waiting: Vec<PendingSegments>,
-    /// At a site that records: how long its disks last.
+    /// How long the disks last. Only a site that records has this forecast.
     pub storage: Option<Storage>,
 }
 
@@ -87,50 +87,54 @@ const ORDER_MAX: usize = 4096;
 /// Segments of a stream that are closer than this count as consecutive.
 const ADJACENT_WITHIN: Duration = Duration::from_secs(1);
 
-/// Every outage would delete footage in the end. It is forecast once that would begin within this time.
+/// While the link is cut, a loss is forecast only if it begins within this time, since every outage would delete footage in the
+/// end.
 const CUT_WARNING: Duration = Duration::from_secs(24 * 3600);
 
-/// When and why a segment will be deleted.
+/// When and why a segment will be deleted, or `None` if no deletion is foreseen.
 type Deletion = Option<(UnixMicros, LossReason)>;
 
-pub fn plan(facts: BacklogInputs) -> BacklogPlan {
-    let deletions = deletions(&facts);
-    let mut order: Vec<(&PendingSegments, Deletion)> = facts.waiting.iter().zip(deletions).collect();
-    order.sort_by_key(|(one, end)| {
-        let freed = end.map_or(UnixMicros::MAX, |(at, _)| at);
-        (Reverse(one.kept), Reverse(one.priority), freed, !one.ended, one.start)
+/// Orders the backlog, and forecasts how long sending it takes and what retention deletes first.
+pub fn plan(inputs: BacklogInputs) -> BacklogPlan {
+    let deletions = deletions(&inputs);
+    let mut order: Vec<(&PendingSegments, Deletion)> = inputs.waiting.iter().zip(deletions).collect();
+    order.sort_by_key(|(pending, deletion)| {
+        let deleted_at = deletion.map_or(UnixMicros::MAX, |(at, _)| at);
+        (Reverse(pending.is_held), Reverse(pending.priority), deleted_at, !pending.ended, pending.start)
     });
-    let live = recorded(facts.waiting.iter().filter(|one| !one.scheduled));
-    let mut link_schedule =
-        facts.carried.map(|carried| LinkSchedule::new(facts.now, (carried - live).max(0.0), &facts.periods));
+    let live_rate = recording_rate(inputs.waiting.iter().filter(|pending| !pending.scheduled));
+    let mut link_schedule = inputs
+        .carried
+        .map(|carried| LinkSchedule::new(inputs.now, (carried - live_rate).max(0.0), &inputs.periods));
     let mut plan =
         BacklogPlan { rate: link_schedule.as_ref().map(LinkSchedule::rate), ..BacklogPlan::default() };
-    let mut last = link_schedule.as_ref().map(|_| Duration::ZERO);
-    for (one, end) in order {
-        plan.count(facts.now, one);
+    let mut duration = link_schedule.as_ref().map(|_| Duration::ZERO);
+    for (pending, deletion) in order {
+        plan.count(inputs.now, pending);
         let Some(link_schedule) = &mut link_schedule else {
             // Without a known rate nothing can be forecast.
-            plan.append(one);
+            plan.append(pending);
             continue;
         };
-        let within = end.map(|(at, _)| since(at, facts.now));
-        match (link_schedule.schedule(one.bytes, one.scheduled, within), end) {
-            (None, Some((at, why))) => lose(&mut plan.lost, one, at, why),
-            (crossed, _) => {
-                last = last.zip(crossed).map(|(last, crossed)| last.max(crossed));
-                plan.append(one);
+        let within = deletion.map(|(at, _)| since(at, inputs.now));
+        match (link_schedule.schedule(pending.bytes, pending.scheduled, within), deletion) {
+            (None, Some((at, why))) => add_loss(&mut plan.lost, pending, at, why),
+            (sent_after, _) => {
+                duration = duration.zip(sent_after).map(|(so_far, sent_after)| so_far.max(sent_after));
+                plan.append(pending);
             }
         }
     }
-    plan.duration = last;
-    plan.waiting = facts.waiting;
+    plan.duration = duration;
+    plan.waiting = inputs.waiting;
     plan
 }
 
-/// The plan while nothing can be sent. The last measured capacity only decides the order for when the link is back.
-pub fn plan_while_cut(facts: BacklogInputs) -> BacklogPlan {
-    let (soon, send_order) = (facts.now + CUT_WARNING, plan(facts.clone()).send_order);
-    let mut plan = plan(BacklogInputs { carried: Some(0.0), ..facts });
+/// Returns the plan while nothing can be sent. The last measured capacity only decides the order for when the link is back.
+pub fn plan_while_cut(inputs: BacklogInputs) -> BacklogPlan {
+    let soon = inputs.now + CUT_WARNING;
+    let send_order = plan(inputs.clone()).send_order;
+    let mut plan = plan(BacklogInputs { carried: Some(0.0), ..inputs });
     plan.lost.retain(|lost| lost.at <= soon);
     // Losing all of it some day doesn't count as having sent it.
     let duration = plan.duration.filter(|_| plan.segments == 0);
@@ -138,91 +142,105 @@ pub fn plan_while_cut(facts: BacklogInputs) -> BacklogPlan {
 }
 
 impl BacklogPlan {
-    /// When the first footage is deleted before the hub has it.
+    /// Returns the earliest time at which footage will be deleted before the hub has it.
     pub fn first_loss(&self) -> Option<UnixMicros> {
         self.lost.iter().map(|lost| lost.at).min()
     }
 
-    fn count(&mut self, now: UnixMicros, one: &PendingSegments) {
-        self.segments += one.segments;
-        self.bytes += one.bytes;
-        self.lag = self.lag.max(since(now, one.start));
-        extend(&mut self.pieces, one);
+    /// Adds the segments to the backlog's totals and periods, whether they will arrive or not.
+    fn count(&mut self, now: UnixMicros, pending: &PendingSegments) {
+        self.segments += pending.segments;
+        self.bytes += pending.bytes;
+        self.lag = self.lag.max(since(now, pending.start));
+        add_to_periods(&mut self.pieces, pending);
     }
 
-    fn append(&mut self, one: &PendingSegments) {
+    /// Appends the segments to the send order, as far as [`ORDER_MAX`] allows.
+    fn append(&mut self, pending: &PendingSegments) {
         let left = ORDER_MAX.saturating_sub(self.send_order.len());
         // The range may contain entries that aren't segments; the sender skips them.
-        let seqs = (one.seq.0..=one.last.0).take(left);
-        self.send_order.extend(seqs.map(|seq| (one.ledger.clone(), Seq(seq))));
+        let seqs = (pending.seq.0..=pending.last.0).take(left);
+        self.send_order.extend(seqs.map(|seq| (pending.ledger.clone(), Seq(seq))));
     }
 }
 
-/// When each segment is deleted, because of its age or to free space.
-fn deletions(facts: &BacklogInputs) -> Vec<Deletion> {
-    let recorded = recorded(&facts.waiting);
-    let end = |(one, before): (&PendingSegments, u64)| {
-        let room = facts.room.filter(|_| !one.kept);
-        let full = room.and_then(|room| seconds((room + before) as f64 / recorded));
-        let full = full.map(|after| (facts.now + after, LossReason::Room));
-        one.expires.map(|at| (at, LossReason::Age)).into_iter().chain(full).min()
+/// Returns for each element of `inputs.waiting` when it is deleted, because of its age or to free space.
+fn deletions(inputs: &BacklogInputs) -> Vec<Deletion> {
+    let rate = recording_rate(&inputs.waiting);
+    let deletion = |(pending, before): (&PendingSegments, u64)| {
+        let room = inputs.room.filter(|_| !pending.is_held);
+        let full_after = room.and_then(|room| within_horizon((room + before) as f64 / rate));
+        let for_room = full_after.map(|after| (inputs.now + after, LossReason::Room));
+        let for_age = pending.expires.map(|at| (at, LossReason::Age));
+        for_age.into_iter().chain(for_room).min()
     };
-    facts.waiting.iter().zip(older(&facts.waiting)).map(end).collect()
+    inputs.waiting.iter().zip(bytes_deleted_before(&inputs.waiting)).map(deletion).collect()
 }
 
-/// For each segment, the size of those that retention deletes before it. The oldest are deleted first, whatever the order of
-/// sending.
-fn older(waiting: &[PendingSegments]) -> Vec<u64> {
+/// Returns for each element of `waiting` the size of the waiting segments that retention deletes before it. The oldest are deleted
+/// first, whatever the order of sending.
+fn bytes_deleted_before(waiting: &[PendingSegments]) -> Vec<u64> {
     let mut by_age: Vec<usize> = (0..waiting.len()).collect();
     by_age.sort_by_key(|at| (!waiting[*at].ended, waiting[*at].start));
-    let (mut older, mut before) = (vec![0; waiting.len()], 0);
+    let mut older = vec![0; waiting.len()];
+    let mut before = 0;
     for at in by_age {
         older[at] = before;
-        before += if waiting[at].kept { 0 } else { waiting[at].bytes };
+        before += if waiting[at].is_held { 0 } else { waiting[at].bytes };
     }
     older
 }
 
-/// The total recording rate of the streams, in bytes per second.
-fn recorded<'a>(waiting: impl IntoIterator<Item = &'a PendingSegments>) -> f64 {
+/// Returns the total recording rate of the segments' streams, in bytes per second.
+fn recording_rate<'a>(waiting: impl IntoIterator<Item = &'a PendingSegments>) -> f64 {
     let mut streams: BTreeMap<&StreamId, (u64, Duration)> = BTreeMap::new();
-    for one in waiting {
-        let (bytes, length) = streams.entry(&one.ledger.stream).or_default();
-        *bytes += one.bytes;
-        *length += one.end.since(one.start);
+    for pending in waiting {
+        let (bytes, length) = streams.entry(&pending.ledger.stream).or_default();
+        *bytes += pending.bytes;
+        *length += pending.end.since(pending.start);
     }
     let rates = streams.values().filter(|(_, length)| !length.is_zero());
     rates.map(|(bytes, length)| *bytes as f64 / length.as_secs_f64()).sum()
 }
 
-/// `None` if it is practically forever.
-fn seconds(seconds: f64) -> Option<Duration> {
+/// Converts seconds to a duration. Returns `None` if that is practically forever.
+fn within_horizon(seconds: f64) -> Option<Duration> {
     (seconds < HORIZON_S).then(|| Duration::from_secs_f64(seconds.max(0.0)))
 }
 
+/// Returns the time from `then` to `later`, or zero if `later` isn't later.
 fn since(later: UnixMicros, then: UnixMicros) -> Duration {
     if then < later { later.since(then) } else { Duration::ZERO }
 }
 
-fn extend(pieces: &mut Vec<FootagePeriod>, one: &PendingSegments) {
-    let last = pieces.iter_mut().rev().find(|piece| piece.stream == one.ledger.stream);
+/// Adds the segments to their stream's last period if they continue it, and otherwise as a new period.
+fn add_to_periods(pieces: &mut Vec<FootagePeriod>, pending: &PendingSegments) {
+    let last = pieces.iter_mut().rev().find(|piece| piece.stream == pending.ledger.stream);
     if let Some(piece) =
-        last.filter(|piece| one.start <= piece.to + ADJACENT_WITHIN && one.start >= piece.from)
+        last.filter(|piece| pending.start <= piece.to + ADJACENT_WITHIN && pending.start >= piece.from)
     {
-        piece.to = piece.to.max(one.end);
-        piece.segments += one.segments;
-        piece.bytes += one.bytes;
+        piece.to = piece.to.max(pending.end);
+        piece.segments += pending.segments;
+        piece.bytes += pending.bytes;
         return;
     }
-    let &PendingSegments { ref ledger, start, end, bytes, segments, .. } = one;
+    let &PendingSegments { ref ledger, start, end, bytes, segments, .. } = pending;
     pieces.push(FootagePeriod { stream: ledger.stream.clone(), from: start, to: end, segments, bytes });
 }
 
-fn lose(lost: &mut Vec<PredictedFootageLoss>, one: &PendingSegments, at: UnixMicros, why: LossReason) {
-    let last = lost.iter_mut().rev().find(|lost| lost.period.stream == one.ledger.stream);
-    if let Some(lost) = last.filter(|lost| lost.why == why && one.start <= lost.period.to + ADJACENT_WITHIN) {
+/// Adds the segments to their stream's last loss if they continue it and have the same reason, and otherwise as a new loss.
+fn add_loss(
+    lost: &mut Vec<PredictedFootageLoss>,
+    pending: &PendingSegments,
+    at: UnixMicros,
+    why: LossReason,
+) {
+    let last = lost.iter_mut().rev().find(|lost| lost.period.stream == pending.ledger.stream);
+    if let Some(lost) =
+        last.filter(|lost| lost.why == why && pending.start <= lost.period.to + ADJACENT_WITHIN)
+    {
         let mut pieces = vec![lost.period.clone()];
-        extend(&mut pieces, one);
+        add_to_periods(&mut pieces, pending);
         if let [piece] = pieces.as_slice() {
             lost.period = piece.clone();
             lost.at = lost.at.min(at);
@@ -230,7 +248,7 @@ fn lose(lost: &mut Vec<PredictedFootageLoss>, one: &PendingSegments, at: UnixMic
         }
     }
     let mut pieces = Vec::new();
-    extend(&mut pieces, one);
+    add_to_periods(&mut pieces, pending);
     lost.extend(pieces.into_iter().map(|period| PredictedFootageLoss { period, at, why }));
 }
 
@@ -260,7 +278,7 @@ mod tests {
                 end,
                 bytes: BYTES,
                 expires: None,
-                kept: false,
+                is_held: false,
             }
         };
         (0..count).rev().map(segment).collect()
@@ -395,7 +413,7 @@ mod tests {
     #[test]
     fn held_footage_is_sent_before_higher_priority_footage() {
         let (mut held, mut high) = (waiting("till-1/main", 3), waiting("till-2/main", 3));
-        held.iter_mut().for_each(|one| one.kept = true);
+        held.iter_mut().for_each(|one| one.is_held = true);
         high.iter_mut().for_each(|one| one.priority = 200);
         let plan = plan(facts(high.into_iter().chain(held).collect(), 1e6));
         let cameras: Vec<_> = plan.send_order.iter().map(|(ledger, _)| ledger.stream.camera()).collect();

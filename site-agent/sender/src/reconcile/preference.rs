@@ -24,7 +24,7 @@ pub(crate) fn preferred_backlog(
     // A closed window would keep these on the list, and others off it.
     waiting.retain(|one| !one.scheduled);
     waiting.sort_by_key(|one| (one.start, Reverse(one.priority)));
-    let held = waiting.iter().filter(|one| one.kept).flat_map(|one| entries(one, Precedence::Held));
+    let held = waiting.iter().filter(|one| one.is_held).flat_map(|one| entries(one, Precedence::Held));
     let smallest = waiting.iter().filter(|one| streams.get(&one.ledger.stream) == Some(&true));
     let smallest = smallest.flat_map(|one| entries(one, Precedence::Preferred));
     let eventful = waiting.iter().rev().flat_map(|one| {
@@ -64,13 +64,13 @@ mod tests {
             end: UnixMicros((last + 1).into()),
             bytes: 1,
             expires: None,
-            kept: false,
+            is_held: false,
         }
     }
 
     #[test]
     fn holds_come_before_the_smallest_streams_and_those_before_the_latest_events() {
-        let held = PendingSegments { kept: true, ..pending("b/main", 70, 70) };
+        let held = PendingSegments { is_held: true, ..pending("b/main", 70, 70) };
         let waiting =
             vec![pending("a/main", 0, 49), pending("a/main", 50, 50), pending("a/sub", 60, 61), held];
         let mut events = OwedEntries::default();
