@@ -29,9 +29,10 @@ pub struct Signer(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    /// Asked before each use, so that a renewal counts at once.
+    /// The source of the certificate. It is asked before each use, so that a renewal counts at once.
     identity: Option<Identity>,
     credentials: Option<Arc<Credentials>>,
+    /// The recorder's key that gateways pin. It signs in addition to the certificate's key.
     recorder_key: Option<Arc<RecorderKey>>,
     revocations: Arc<Revocations>,
     /// Why a key that the machine should have isn't loaded.
@@ -40,13 +41,15 @@ struct State {
     failure: Option<String>,
 }
 
+/// A machine's certificate with its key, and the roots that the machine trusts.
 struct Credentials {
     certified: Arc<CertifiedKey>,
     roots: Vec<CertificateDer<'static>>,
-    /// An error if verifiers would refuse its signatures. Honest footage must never look forged.
+    /// The tested key, or an error if verifiers would refuse its signatures. Honest footage must never look forged.
     key: Result<MachineKey, SigningError>,
 }
 
+/// A private key, and the certificates that go with each signature: the machine's own, then each one's issuer.
 struct MachineKey {
     signer: Box<dyn rustls::sign::Signer>,
     certificates: Vec<Bytes>,
@@ -65,6 +68,7 @@ enum SigningError {
 }
 
 impl Signer {
+    /// Returns a signer that signs with this identity's certificate and its renewals.
     pub fn new(identity: &Identity) -> Self {
         let signer = Self::default();
         signer.follow(identity);
@@ -82,18 +86,19 @@ impl Signer {
         self.0.lock().credentials = Some(Arc::new(Credentials::new(certified, roots)));
     }
 
-    /// This key signs as well from now on.
+    /// Sets the recorder's key, which from now on signs in addition to the certificate's key.
     pub fn set_recorder_key(&self, key: Arc<RecorderKey>) {
         let mut state = self.0.lock();
-        (state.recorder_key, state.missing_key) = (Some(key), None);
+        state.recorder_key = Some(key);
+        state.missing_key = None;
     }
 
-    /// Reported by [`Self::trouble`] until a recorder's key is set.
+    /// Notes why the recorder's key isn't loaded. [`Self::trouble`] reports that until a recorder's key is set.
     pub fn note_missing_key(&self, why: String) {
         self.0.lock().missing_key = Some(why);
     }
 
-    /// Why it doesn't sign with every key that the machine has. Having none is no trouble.
+    /// Returns why this signer doesn't sign with every key that the machine has. Having no key at all is no trouble.
     pub fn trouble(&self) -> Option<String> {
         if let Some(Err(error)) = self.credentials().as_ref().map(|credentials| &credentials.key) {
             return Some(format!("this machine's certificate can't sign: {error}"));
@@ -106,13 +111,13 @@ impl Signer {
         self.0.lock().revocations = Arc::new(revocations);
     }
 
-    /// The roots that this machine trusts, and the revocations that it knows.
+    /// Returns the roots that this machine trusts, and the revocations that it knows.
     pub fn authority(&self) -> Authority {
         let roots = self.credentials().map(|credentials| credentials.roots.clone()).unwrap_or_default();
         Authority { roots, revocations: Revocations::clone(&self.revocations()) }
     }
 
-    /// Whether a root that this machine trusts vouches for the other, revoked or not.
+    /// Returns whether a root that this machine trusts vouches for `signatory`, revoked or not.
     pub fn vouches_for(&self, signatory: &Signatory) -> bool {
         let roots = self.credentials().map(|credentials| credentials.roots.clone()).unwrap_or_default();
         Authority { roots, revocations: Revocations::default() }.vouches_for(signatory)
@@ -122,14 +127,15 @@ impl Signer {
         self.0.lock().revocations.clone()
     }
 
-    /// Whose signatures it makes; `None` if it makes none.
+    /// Returns the subject of the certificate that signs, or `None` if this signer makes no signatures.
     pub fn holder(&self) -> Option<CertificateSubject> {
         let credentials = self.credentials()?;
         let own = credentials.key.as_ref().ok()?.certificates.first()?;
         crate::transport::names::subject_of(&CertificateDer::from(&own[..])).ok()
     }
 
-    /// Events and signed entries come back as they are.
+    /// Returns the entry with this machine's signature. Events, entries that are signed already, and entries that can't be signed
+    /// come back unchanged.
     #[must_use]
     pub fn sign_entry(&self, place: EntryPlace<'_>, entry: Entry) -> Entry {
         if !entry.is_of_signed_kind() || !entry.signature().is_empty() {
@@ -141,7 +147,10 @@ impl Signer {
         }
     }
 
-    /// `None` unless this is a hub node, for an event, and for what a revoked key has signed, whoever delivers it.
+    /// Signs a receipt, which says that this hub node had the entry at the time `received`.
+    ///
+    /// Returns `None` if this machine is no hub node or can't sign, if the entry is an event, or if a revoked key has signed the
+    /// entry, whoever delivers it.
     pub fn sign_receipt(
         &self,
         place: EntryPlace<'_>,
@@ -158,11 +167,13 @@ impl Signer {
         Some(proto::Receipt { received_us: received.0, signature: Some(signature) })
     }
 
+    /// Signs a document, such as an export's proof. Returns `None` if this machine can't sign.
     pub fn sign_document(&self, document: &[u8]) -> Option<proto::Signature> {
         self.sign(&Statement::document(document))
     }
 
-    /// True for a signature that can't be read here, since another verifier might read it.
+    /// Returns whether a revoked key may have signed the entry. If anything is revoked, that includes a signature that can't be
+    /// read here, since another verifier might read it.
     fn may_have_revoked_signer_of(&self, entry: &Entry) -> bool {
         let revocations = self.revocations();
         if revocations.is_empty() {
@@ -181,6 +192,7 @@ impl Signer {
         signed.inspect_err(|error| tracing::error!(%error, "can't sign: some footage will be unsigned")).ok()
     }
 
+    /// Returns the current credentials, which are built and tested again whenever the identity has a new certificate.
     fn credentials(&self) -> Option<Arc<Credentials>> {
         let mut state = self.0.lock();
         if let Some(identity) = &state.identity {
@@ -210,9 +222,10 @@ impl Credentials {
 }
 
 impl MachineKey {
+    /// Returns the key if a test signature verifies, and its certificates lead to one of `roots`.
     fn tested(certified: &CertifiedKey, roots: &[CertificateDer<'static>]) -> Result<Self, SigningError> {
         let signer = certified.key.choose_scheme(&SCHEMES).ok_or(SigningError::Algorithm)?;
-        let key = Self { signer, certificates: path_upwards(&certified.cert)? };
+        let key = Self { signer, certificates: certification_path(&certified.cert)? };
         let signatory = verify_document(&[], &key.sign(&Statement::document(&[]), None)?)?;
         let authority = Authority { roots: roots.to_vec(), revocations: Revocations::default() };
         if authority.vouches_for(&signatory) { Ok(key) } else { Err(SigningError::Authority) }
@@ -235,8 +248,9 @@ impl MachineKey {
     }
 }
 
-/// The first certificate, then each one's issuer. A file for TLS may have them in any order, and others too.
-fn path_upwards(file: &[CertificateDer<'static>]) -> Result<Vec<Bytes>, SignatureError> {
+/// Returns the file's first certificate, then each one's issuer. A file for TLS may have the issuers in any order, and unrelated
+/// certificates too.
+fn certification_path(file: &[CertificateDer<'static>]) -> Result<Vec<Bytes>, SignatureError> {
     let (mut lower, others) = file.split_first().ok_or(SignatureError::Malformed)?;
     let mut others: Vec<_> = others.iter().collect();
     let mut path = Vec::new();

@@ -1,4 +1,4 @@
-//! Who has signed an export and its entries, and whether that counts.
+//! Checks who has signed an export and its entries, and whether those signatures count.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,24 +16,28 @@ use super::report::{
 };
 use super::{DeclaredGap, ProofDocument, unhex};
 
-/// In a document. Each is tried for each signature.
+/// The most roots that a document may state. They are limited because each root is tried for each signature.
 const ROOTS_MAX: usize = 16;
-/// An entry that arrives within this time after its end was sent while it was recorded.
+/// An entry that a hub node receives within this time after its end was sent while it was recorded. A receipt further from the end
+/// is reported as `late` or `early`.
 const PROMPT_US: i64 = 120_000_000;
-/// The longest that `archive.segment_s` allows. The signer chooses an entry's end, so a later one must not excuse a late arrival.
+/// The longest segment that `archive.segment_s` allows. The signer chooses an entry's end, so an end beyond this length must not
+/// excuse a late arrival.
 const SEGMENT_US_MAX: i64 = 600_000_000;
 
-/// What a verifier knows from elsewhere than the file. By default nothing.
+/// What a verifier trusts, and knows from elsewhere than the file. The default is empty.
 #[derive(Clone, Debug, Default)]
 pub struct Trust {
+    /// The trusted roots and known revocations, as in a file for `--ca`.
     pub authority: Option<Authority>,
-    /// Of roots in the file that are to be trusted as well.
+    /// The fingerprints of roots in the file that are to be trusted as well.
     pub fingerprints: Vec<Fingerprint>,
-    /// If there are any, all footage must be signed by one of them.
+    /// The keys of trusted recorders. If there are any, all footage must be signed by one of them.
     pub recorder_keys: Vec<RecorderPublicKey>,
 }
 
 impl Trust {
+    /// Returns whether the verifier was given anything to trust: roots, fingerprints or recorders' keys.
     pub fn is_given(&self) -> bool {
         self.names_authority() || !self.recorder_keys.is_empty()
     }
@@ -42,7 +46,10 @@ impl Trust {
         self.authority.is_some() || !self.fingerprints.is_empty()
     }
 
-    /// The trusted roots, and all revocations.
+    /// Returns the trusted roots and all revocations, for a document that states the authority `stated` in PEM.
+    ///
+    /// If roots or fingerprints were given, a stated root is trusted only if its fingerprint was given. Otherwise all stated roots
+    /// are.
     pub(super) fn authority_for(&self, stated: Option<&str>) -> Authority {
         let stated = stated_authority(stated);
         let stated = if self.names_authority() { stated.pinned_to(&self.fingerprints) } else { stated };
@@ -53,6 +60,7 @@ impl Trust {
     }
 }
 
+/// Parses the authority that a document states. It counts as empty if it can't be read, or has more than [`ROOTS_MAX`] roots.
 fn stated_authority(pem: Option<&str>) -> Authority {
     let stated = pem.and_then(|pem| Authority::from_pem(&Pem::parse(pem.as_bytes())).ok());
     stated.filter(|stated| stated.roots.len() <= ROOTS_MAX).unwrap_or_default()
@@ -67,27 +75,31 @@ pub(super) struct SignedProof<'a> {
     pub(super) records: &'a [GapRecord<'a>],
 }
 
+/// Returns who has signed the document in `payload`, or `None` if the signature is missing or invalid. The signature must be the
+/// document's last field, and covers everything in front of it.
 pub(super) fn document_signer(payload: &[u8], signature: Option<&str>) -> Option<signing::Signatory> {
-    let (signature, line) = (signature?, &payload[..payload.iter().rposition(|byte| *byte == b'\n')?]);
+    let signature = signature?;
+    let line_end = payload.iter().rposition(|byte| *byte == b'\n')?;
+    let line = &payload[..line_end];
     let signed = line.strip_suffix(format!(",\"signature\":\"{signature}\"}}").as_bytes())?;
     verify_document(signed, &Signature::decode(unhex(signature)?.as_slice()).ok()?).ok()
 }
 
-/// The fingerprints of a document's roots that aren't `trusted`.
+/// Returns the fingerprints of a document's roots that aren't `trusted`.
 pub(super) fn untrusted(stated: Option<&str>, trusted: &Authority) -> Vec<String> {
     let mut untrusted = stated_authority(stated);
     untrusted.roots.retain(|root| !trusted.roots.contains(root));
     untrusted.fingerprints().map(|root| root.to_string()).collect()
 }
 
-/// Enters the signers in the report.
+/// Checks the signatures of the document and its entries, enters the signers in the report, and returns the findings.
 pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report) -> Vec<Finding> {
     let document = proof.document;
     let authority = trust.authority_for(document.authority.as_deref());
     let exporter = document_signer(proof.payload, document.signature.as_deref())
         .map(|exporter| describe(&authority, &exporter));
     let node_vouches =
-        exporter.as_ref().is_some_and(|one| one.kind == SignatoryKind::Node && is_trusted(one));
+        exporter.as_ref().is_some_and(|signer| signer.kind == SignatoryKind::Node && is_trusted(signer));
     let mut check = SignerCheck { authority, keys: &trust.recorder_keys, node_vouches, findings: Vec::new() };
 
     let whole = (document.from_us, document.to_us);
@@ -126,10 +138,13 @@ pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report)
     check.findings
 }
 
+/// Checks the signatures of one document's entries, and collects the findings.
 struct SignerCheck<'a> {
     authority: Authority,
+    /// The recorders' keys that the verifier was given.
     keys: &'a [RecorderPublicKey],
-    /// The exporter is a trusted node. It takes nothing from a revoked one, so what it has of that came earlier.
+    /// The exporter is a trusted node. Such a node accepts nothing from a revoked node, so the receipts that it has of that node
+    /// came before the revocation.
     node_vouches: bool,
     findings: Vec<Finding>,
 }
@@ -137,12 +152,13 @@ struct SignerCheck<'a> {
 /// The valid signatures of an entry.
 struct Signatures {
     signer: Option<Signatory>,
-    /// Only if the receipt counts.
+    /// The hub node's receipt, if there is one that counts.
     received: Option<Received>,
 }
 
 impl Signatures {
-    fn doubt(&self) -> Option<FindingKind> {
+    /// Returns why the entry's signature doesn't count, or `None` if it does.
+    fn finding(&self) -> Option<FindingKind> {
         match &self.signer {
             None => Some(FindingKind::Unsigned),
             Some(signer) if signer.authority.is_none() => Some(FindingKind::Foreign),
@@ -153,15 +169,18 @@ impl Signatures {
 }
 
 impl SignerCheck<'_> {
+    /// Returns whether recorders' keys were given, and the entry is validly signed, but with none of them.
     fn has_other_key(&self, placed: &PlacedEntry<'_>) -> bool {
         let is_given =
             |signer: &signing::Signatory| signer.recorder_key.is_some_and(|key| self.keys.contains(&key));
         !self.keys.is_empty() && placed.signer().ok().flatten().is_some_and(|signer| !is_given(signer))
     }
 
-    /// `None` if the entry's own signature is forged.
+    /// Verifies an entry's signature and its receipt, and adds a finding if either is forged. Returns `None` if the entry's own
+    /// signature is forged.
     fn signatures(&mut self, placed: &PlacedEntry<'_>, period: Period) -> Option<Signatures> {
-        let (signer, receipt) = (placed.signer(), placed.receipt());
+        let signer = placed.signer();
+        let receipt = placed.receipt();
         if signer.is_err() || receipt.is_err() {
             self.findings.push(FindingKind::Forged.at(period));
         }
@@ -181,9 +200,10 @@ impl SignerCheck<'_> {
         })
     }
 
+    /// Returns who has signed and received a piece, and adds the findings about it. Returns `None` if its signature is forged.
     fn footage(&mut self, piece: &Piece<'_>, document: &ProofDocument) -> Option<SignedFootage> {
         let signatures = self.signatures(&piece.placed, piece.period)?;
-        self.findings.extend(signatures.doubt().map(|kind| kind.at(piece.period)));
+        self.findings.extend(signatures.finding().map(|kind| kind.at(piece.period)));
         let signer = piece.placed.signer().ok()?;
         if self.has_other_key(&piece.placed) {
             self.findings.push(FindingKind::OtherKey.at(piece.period));
@@ -195,40 +215,47 @@ impl SignerCheck<'_> {
             Some(CertificateSubject::Hub(_)) => FootageRole::Standby,
             Some(_) => FootageRole::OtherSite,
         };
-        let (Signatures { signer, received }, (from_us, to_us)) = (signatures, piece.period);
+        let Signatures { signer, received } = signatures;
+        let (from_us, to_us) = piece.period;
         let recovered = piece.segment.recovered_from.is_some();
         Some(SignedFootage { from_us, to_us, role, recovered, signer, received })
     }
 
+    /// Returns the signer of each gap. A gap has one only if records with its cause, whose signatures count, cover all of it. The
+    /// first such record that overlaps the gap names the signer.
     fn gap_signers(&mut self, gaps: &[DeclaredGap], records: &[GapRecord<'_>]) -> Vec<Option<Signatory>> {
         let mut by_cause: BTreeMap<&str, Vec<(Period, Signatory)>> = BTreeMap::new();
         for record in records {
             let signatures = self.signatures(&record.placed, record.period);
             let counting =
-                signatures.filter(|found| found.doubt().is_none() && !self.has_other_key(&record.placed));
+                signatures.filter(|found| found.finding().is_none() && !self.has_other_key(&record.placed));
             if let Some(signer) = counting.and_then(|found| found.signer) {
                 by_cause.entry(&record.cause).or_default().push((record.period, signer));
             }
         }
-        let covered =
-            by_cause.iter().map(|(cause, signed)| (*cause, signed.iter().map(|one| one.0).collect()));
+        let covered = by_cause
+            .iter()
+            .map(|(cause, signed)| (*cause, signed.iter().map(|(period, _)| *period).collect()));
         let covered: BTreeMap<&str, Periods> = covered.collect();
         let signer = |gap: &DeclaredGap| {
             let cause = gap.cause.as_deref()?;
             covered.get(cause).filter(|covered| covered.covers(gap.period()))?;
             let mut signed = by_cause.get(cause)?.iter();
-            signed.find(|((from, to), _)| *from < gap.to_us && gap.from_us < *to).map(|one| one.1.clone())
+            signed
+                .find(|((from, to), _)| *from < gap.to_us && gap.from_us < *to)
+                .map(|(_, signer)| signer.clone())
         };
         gaps.iter().map(signer).collect()
     }
 }
 
+/// Describes a signer for the report, with the root of `authority` that vouches for it, and whether it is revoked.
 pub(super) fn describe(authority: &Authority, signer: &signing::Signatory) -> Signatory {
     let root = authority.root_of(signer);
     let (kind, name) = match &signer.chain.holder {
         CertificateSubject::Hub(node) => (SignatoryKind::Node, node.clone()),
         CertificateSubject::Site(site) => (SignatoryKind::Site, site.to_string()),
-        // Its signatures are never valid.
+        // A gateway's signatures are never valid.
         CertificateSubject::Gateway(gateway) => (SignatoryKind::Site, gateway.to_string()),
     };
     Signatory {
@@ -244,11 +271,11 @@ fn is_trusted(signer: &Signatory) -> bool {
     signer.authority.is_some() && !signer.revoked
 }
 
-/// Appends it, or extends the last period if it continues that.
+/// Appends `next`, or extends the last period if `next` continues it with the same source and the same kind of receipt.
 fn add_footage(all: &mut Vec<SignedFootage>, next: SignedFootage) {
     let continued = all.last_mut().filter(|last| {
-        let same_arrival = last.received.as_ref().map(|one| (&one.by, one.late, one.early))
-            == next.received.as_ref().map(|one| (&one.by, one.late, one.early));
+        let same_arrival = last.received.as_ref().map(|receipt| (&receipt.by, receipt.late, receipt.early))
+            == next.received.as_ref().map(|receipt| (&receipt.by, receipt.late, receipt.early));
         let same_source =
             (last.role, last.recovered, &last.signer) == (next.role, next.recovered, &next.signer);
         next.from_us <= last.to_us && same_source && same_arrival
@@ -257,8 +284,10 @@ fn add_footage(all: &mut Vec<SignedFootage>, next: SignedFootage) {
         all.push(next);
         return;
     };
-    (last.from_us, last.to_us) = (last.from_us.min(next.from_us), last.to_us.max(next.to_us));
+    last.from_us = last.from_us.min(next.from_us);
+    last.to_us = last.to_us.max(next.to_us);
     if let Some((last, next)) = last.received.as_mut().zip(next.received) {
-        (last.first_us, last.last_us) = (last.first_us.min(next.first_us), last.last_us.max(next.last_us));
+        last.first_us = last.first_us.min(next.first_us);
+        last.last_us = last.last_us.max(next.last_us);
     }
 }

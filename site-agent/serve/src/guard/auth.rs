@@ -18,31 +18,32 @@ use crate::guard::rights::{Reach, RouteRights};
 use crate::guard::token::Token;
 use crate::http::error::{ApiError, ErrorKind};
 
-/// The cookie of a session. Browsers send one with this prefix only if it was set over HTTPS for this host alone.
+/// The name of a session's cookie. Browsers send a cookie with this prefix only if it was set over HTTPS for this host alone.
 pub const SESSION_COOKIE: &str = "__Host-holdfast";
-/// The same over plain HTTP, which is possible on this machine only.
+/// The name of a session's cookie over plain HTTP, which is possible on this machine only.
 pub const LOCAL_SESSION_COOKIE: &str = "holdfast";
 
-/// All that is open to an account that must set up a second factor.
+/// The only routes that are open to an account that must set up a second factor.
 const ENROLMENT_ROUTES: [&str; 2] = ["/api/v1/session", "/api/v1/session/second-factor"];
-/// Endless answers, which check their receiver's rights themselves and then end in good order.
+/// The routes with endless answers, which check their receiver's rights themselves and then end in good order.
 const SELF_CHECKING_ROUTES: [&str; 2] = ["/api/v1/changes", "/api/v1/sites/{site}/cameras/{camera}/live.mp4"];
 
 /// The credentials presented with a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Credentials {
-    /// From the `Authorization` header, or from `?token=` for players that can't send headers.
+    /// A token from the `Authorization` header, or from `?token=` for players that can't send headers.
     Token(String),
-    /// From the cookie of a browser.
+    /// A session's token from the cookie of a browser.
     Session(String),
 }
 
 /// Knows who may use the API.
 pub trait Authenticator: Send + Sync {
-    /// `None` if the credentials are invalid.
+    /// Returns the caller whom the credentials identify, or `None` if they are invalid.
     fn caller(&self, credentials: &Credentials) -> Option<Caller>;
 
-    /// The answer to credentials that it refuses, if it can't tell at present whether they are valid.
+    /// Returns the error with which to answer refused credentials while this authenticator can't tell whether they are valid. With
+    /// `None`, they are answered as invalid.
     fn doubt(&self) -> Option<ApiError> {
         None
     }
@@ -51,18 +52,18 @@ pub trait Authenticator: Send + Sync {
 impl Authenticator for Token {
     fn caller(&self, credentials: &Credentials) -> Option<Caller> {
         match credentials {
-            Credentials::Token(shown) if self.is(shown) => Some(Caller::local()),
+            Credentials::Token(token) if self.is(token) => Some(Caller::local()),
             _ => None,
         }
     }
 }
 
-/// Lets a long-lived connection notice that its session has ended or its rights have changed.
+/// A request's credentials, kept so that a long-lived connection can notice that its session has ended or its rights have changed.
 #[derive(Clone)]
 pub(crate) struct Identity {
     authenticator: Arc<dyn Authenticator>,
     credentials: Option<Credentials>,
-    /// It has the own token of the hub node that passed the request on, which this node doesn't know.
+    /// The sender has the own token of the hub node that passed the request on. This node doesn't know that token.
     has_other_nodes_token: bool,
 }
 
@@ -72,6 +73,8 @@ impl Identity {
         Self { authenticator, credentials, has_other_nodes_token: false }
     }
 
+    /// Authenticates the credentials again, and returns the caller with their current rights, or `None` if they are no longer
+    /// valid.
     pub(crate) fn caller(&self) -> Option<Caller> {
         if self.has_other_nodes_token {
             return Some(Caller::local());
@@ -80,8 +83,8 @@ impl Identity {
     }
 }
 
-/// Lets a request pass if its sender may do what it asks for. Handlers find him as an `Extension<Caller>`.
-/// A download lasts only as long as he may.
+/// Lets a request pass if its sender has the right that its route needs. Handlers find the sender as an `Extension<Caller>`. A
+/// download is aborted when the sender loses that right.
 pub(crate) async fn require(
     State((authenticator, rights)): State<(Arc<dyn Authenticator>, Arc<RouteRights>)>,
     mut request: Request,
@@ -97,14 +100,14 @@ pub(crate) async fn require(
         };
     };
     let mut response = match permit(&caller, credentials.as_ref(), &rights, &mut request).await {
-        Ok(lasting) => {
+        Ok(lasting_right) => {
             let identity = Identity { authenticator, credentials, has_other_nodes_token };
             request.extensions_mut().insert(caller.clone());
             request.extensions_mut().insert(identity.clone());
             let response = on_behalf_of(caller.name().into(), next.run(request)).await;
-            match lasting {
-                Some(need) => revocation::only_while(response, move || {
-                    identity.caller().is_some_and(|caller| need.check(&caller).is_ok())
+            match lasting_right {
+                Some(required) => revocation::only_while(response, move || {
+                    identity.caller().is_some_and(|caller| required.check(&caller).is_ok())
                 }),
                 None => response,
             }
@@ -121,13 +124,14 @@ pub(crate) async fn require(
     response
 }
 
-/// Returns what the caller needs for as long as the answer lasts.
+/// Checks that the caller may make this request. Returns the right that the caller must keep for as long as the answer lasts, if
+/// that is to be watched here.
 async fn permit(
     caller: &Caller,
     credentials: Option<&Credentials>,
     rights: &RouteRights,
     request: &mut Request,
-) -> Result<Option<Need>, ApiError> {
+) -> Result<Option<RequiredRight>, ApiError> {
     if let Some(auditor) = request.extensions().get::<Arc<Auditor>>().cloned()
         && !is_posted_event(request)
     {
@@ -152,24 +156,30 @@ async fn permit(
     let (right, reach) = rights.of(request.method().as_str(), path.as_str());
     let parameter =
         |wanted| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value.to_owned());
-    let need =
-        Need { right, reach, site: parameter("site").unwrap_or_default(), camera: parameter("camera") };
-    need.check(caller)?;
-    Ok((request.method().is_safe() && !SELF_CHECKING_ROUTES.contains(&path.as_str())).then_some(need))
+    let required = RequiredRight {
+        right,
+        reach,
+        site: parameter("site").unwrap_or_default(),
+        camera: parameter("camera"),
+    };
+    required.check(caller)?;
+    Ok((request.method().is_safe() && !SELF_CHECKING_ROUTES.contains(&path.as_str())).then_some(required))
 }
 
-/// The right that a request needs.
-struct Need {
+/// The right that a request needs, and where it needs it.
+struct RequiredRight {
     right: Right,
     reach: Reach,
-    /// As they are in the path.
+    /// The site as the path spells it. It is empty if the path names none.
     site: String,
+    /// The camera as the path spells it.
     camera: Option<String>,
 }
 
-impl Need {
+impl RequiredRight {
     fn check(&self, caller: &Caller) -> Result<(), ApiError> {
-        let (right, site) = (self.right, self.site.as_str());
+        let right = self.right;
+        let site = self.site.as_str();
         let (may, place) = match self.reach {
             Reach::Site => {
                 let may = SiteId::new(site)
@@ -191,15 +201,18 @@ impl Need {
     }
 }
 
-/// The answer to somebody who may not do this.
+/// Returns the error for a caller who lacks a right. `what` is the refused action, and follows "may not" in the message.
 pub fn forbidden(caller: &Caller, what: &str) -> ApiError {
     let detail = format!("{} may not {what}; an administrator can change that", caller.name());
     ApiError::new(ErrorKind::Forbidden, detail)
 }
 
-/// Guards whatever lets a machine get at recordings, since root on that machine needs no approval. `what` is the deed.
+/// Refuses everybody but the holder of a node's own token while anything requires an approval.
+///
+/// It guards whatever lets a machine get at recordings, since root on that machine needs no approval. `what` is the refused action,
+/// and follows "may not" in the message.
 pub fn only_root_under_four_eyes(caller: &Caller, what: &str) -> Result<(), ApiError> {
-    // It is `Nothing` for whoever has a node's own token.
+    // No approval is required of whoever has a node's own token.
     if caller.approval_required() == ApprovalRequired::Nothing {
         return Ok(());
     }
@@ -211,14 +224,15 @@ pub fn only_root_under_four_eyes(caller: &Caller, what: &str) -> Result<(), ApiE
     Err(ApiError::new(ErrorKind::Forbidden, detail))
 }
 
-fn unauthorized(shown: bool) -> Response {
-    let detail = match shown {
+fn unauthorized(has_credentials: bool) -> Response {
+    let detail = match has_credentials {
         true => "the session has ended, or the token is invalid or has expired: sign in again",
         false => "sign in, or send `Authorization: Bearer TOKEN` or `?token=TOKEN`",
     };
     ([(header::WWW_AUTHENTICATE, "Bearer")], ApiError::new(ErrorKind::NotSignedIn, detail)).into_response()
 }
 
+/// Returns a request's credentials. A token in the header comes before one in the query, and both before a session's cookie.
 fn credentials(request: &Request) -> Option<Credentials> {
     let headers = request.headers();
     let token = bearer_token(headers).map(str::to_owned).or_else(|| query_token(request.uri().query()));
@@ -242,15 +256,16 @@ pub fn session_cookie(headers: &HeaderMap) -> Option<String> {
     find_cookie(headers, &[SESSION_COOKIE, LOCAL_SESSION_COOKIE])
 }
 
-/// The first cookie with one of these names.
+/// Returns the value of the first cookie with one of these names.
 pub fn find_cookie(headers: &HeaderMap, names: &[&str]) -> Option<String> {
     let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs = cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     pairs.find(|(name, _)| names.contains(name)).map(|(_, value)| value.to_owned())
 }
 
-/// Whether a page of this server sent the request. Browsers attach the cookie also to requests of other pages, which must
-/// neither change nor start anything. Browsers since 2023 send `Sec-Fetch-Site`; older ones are refused.
+/// Returns whether a page of this server sent the request. Browsers attach the cookie also to requests of other pages, which must
+/// neither change nor start anything. Browsers since 2023 send `Sec-Fetch-Site`; without it, only GET, HEAD and WebSockets can
+/// pass.
 fn is_same_origin(request: &Request) -> bool {
     let fetched = request.headers().get("sec-fetch-site").map(|value| value.as_bytes());
     match *request.method() {
@@ -261,8 +276,10 @@ fn is_same_origin(request: &Request) -> bool {
     }
 }
 
-/// Any page can open a WebSocket and read from it, and not all browsers send `Sec-Fetch-Site` then. A page can set none of
-/// these headers.
+/// Returns whether the `Origin` header names the host that the request was sent to.
+///
+/// WebSockets need this check: any page can open one and read from it, and not all browsers send `Sec-Fetch-Site` then. A page can
+/// set none of the headers that are compared.
 fn origin_is_host(headers: &HeaderMap) -> bool {
     let text = |name: &str| headers.get(name)?.to_str().ok();
     let Some((_, origin)) = text("origin").and_then(|origin| origin.split_once("://")) else { return false };
