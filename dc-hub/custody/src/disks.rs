@@ -22,7 +22,7 @@ use crate::retention::HubRetention;
 
 const MB: u64 = 1_000_000;
 
-/// Clones share everything.
+/// A handle to the retention and the scrub of this node's vault, and to their status. Clones share everything.
 #[derive(Clone)]
 pub struct DiskUpkeep {
     pub retention: HubRetention,
@@ -30,11 +30,13 @@ pub struct DiskUpkeep {
     pub scrub_status: Arc<ScrubStatus>,
     vault: Vault,
     holds: Arc<Holds>,
+    /// Tracks how long this node's list of holds may have been out of date.
     freshness: Freshness,
 }
 
 impl DiskUpkeep {
-    /// Holds are in the control log, so nothing is deleted before [`Self::follow_log`].
+    /// Starts erasure, retention and the scrub, and returns the threads of the last two. Holds are in the control log, so nothing is
+    /// deleted before [`Self::follow_log`].
     pub fn start(
         config: &RunningConfig,
         vault: &Vault,
@@ -48,7 +50,8 @@ impl DiskUpkeep {
             holds: Arc::new(Holds::unknown("the holds are unknown until the control log has been read")),
             freshness: Freshness::default(),
         };
-        let (config, archive) = (config.now(), vault.archive());
+        let config = config.now();
+        let archive = vault.archive();
         let settings = RetentionSettings {
             rules: upkeep.rules_for_deleting(),
             holds: upkeep.holds.clone(),
@@ -65,7 +68,8 @@ impl DiskUpkeep {
         Ok((upkeep, [scrub, retention]))
     }
 
-    /// New holds are obeyed for as long as the task is kept, which must be until the log stops.
+    /// Starts the workers that follow the control log's holds, and the hub's erasure. New holds are obeyed for as long as the
+    /// returned task is kept, which must be until the log stops.
     pub fn follow_log(
         &self,
         node: &NodeContext,
@@ -91,8 +95,9 @@ impl DiskUpkeep {
         holds
     }
 
-    /// A full hub stops acknowledging. Acknowledged footage is only deleted by the hub's own retention policy. Copies of footage
-    /// that other nodes have acknowledged are deleted to make room.
+    /// Returns the rules by which footage is deleted from this node's disks. Acknowledged footage is only deleted by the hub's own
+    /// retention policy, so a full hub stops acknowledging. Copies of footage that other nodes have acknowledged are deleted to make
+    /// room.
     pub fn rules(&self) -> DeletionRules {
         DeletionRules {
             marks: Some(Watermarks { low: FREE_LOW_MB * MB, high: 2 * FREE_LOW_MB * MB }),
@@ -101,7 +106,7 @@ impl DiskUpkeep {
         }
     }
 
-    /// They spare more while this node may lack a recent hold.
+    /// Returns a lookup of [`Self::rules`] that keeps footage for longer while this node may lack a recent hold.
     fn rules_for_deleting(&self) -> Arc<DeletionRulesLookup> {
         let upkeep = self.clone();
         Arc::new(move || upkeep.freshness.postpone(upkeep.rules()))

@@ -1,4 +1,4 @@
-//! Which events are alarms, and those that one node has seen until the control log has them. Pure.
+//! Says which events are alarms, and queues those that one node has seen until the control log has them. It does no input or output.
 //!
 //! A new alarm goes into the log at once. Repeats wait and go together, so a flood of events makes few entries.
 
@@ -14,13 +14,14 @@ use wire::{SiteId, UnixMicros};
 use super::EventFilter;
 
 /// The kinds of events that are alarms at a hub without any `[[alarm]]`.
-const USUAL_KINDS: [&str; 6] =
+const DEFAULT_KINDS: [&str; 6] =
     [kinds::INTRUSION, kinds::LINE_CROSSING, kinds::TAMPER, kinds::INPUT, "alarm", "panic"];
-/// The time between two entries that only count repeats.
-const REPEATS_EVERY: Duration = Duration::from_secs(30);
-const IN_ONE_ENTRY_MAX: usize = 200;
+/// The least time between two entries of the control log that only count repeats.
+const REPEATS_INTERVAL: Duration = Duration::from_secs(30);
+const SIGHTINGS_PER_ENTRY_MAX: usize = 200;
 
-/// One `[[alarm]]`. Empty `sites` and `labels` choose all sites.
+/// One `[[alarm]]` section of the hub's configuration, which says which events of which sites are alarms. Empty `sites` and `labels`
+/// choose all sites.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlarmRule {
     pub sites: Vec<SiteId>,
@@ -29,25 +30,30 @@ pub struct AlarmRule {
 }
 
 impl AlarmRule {
-    /// The rule of a hub that has none of its own.
+    /// Returns the default rule, which applies at a hub without any `[[alarm]]`.
     pub fn usual() -> Self {
-        let events = EventFilter { kinds: USUAL_KINDS.map(str::to_owned).into(), ..EventFilter::default() };
+        let events = EventFilter { kinds: DEFAULT_KINDS.map(str::to_owned).into(), ..EventFilter::default() };
         Self { sites: Vec::new(), labels: BTreeMap::new(), events }
     }
 
+    /// Whether the rule applies to `site`, which has these `labels`.
     pub fn chooses_site(&self, site: &SiteId, labels: &BTreeMap<String, String>) -> bool {
         crate::settings::chooses_site((&self.sites, &self.labels), site, labels)
     }
 }
 
+/// The alarm events that this node has seen and that aren't in the control log yet.
 #[derive(Debug, Default)]
 pub struct AlarmQueue {
-    /// By site, camera, and the alarm that they repeat.
+    /// The queued events by site, camera, and the id of the alarm that they repeat, if any.
     waiting: BTreeMap<(SiteId, String, Option<u64>), AlarmEvents>,
-    repeats_told: Option<UnixMicros>,
+    /// When the control log last took repeats from this queue.
+    repeats_logged_at: Option<UnixMicros>,
 }
 
 impl AlarmQueue {
+    /// Queues an event. It is dropped if it is too old or was counted already, or if its site or the queue has no room for another
+    /// alarm. `logged` has the alarms that are in the control log.
     pub fn add(&mut self, site: &SiteId, event: &TypedEvent, logged: &Alarms, now: UnixMicros) {
         let known = logged.of(site, &event.camera);
         let is_stale = now.since(event.start_us) > EVENT_AGE_MAX
@@ -67,8 +73,8 @@ impl AlarmQueue {
             count: 1,
             kinds: [kind.clone()].into(),
         };
-        let key =
-            (site.clone(), event.camera.clone(), known.filter(|known| known.is_open()).map(|known| known.id));
+        let open_alarm = known.filter(|known| known.is_open()).map(|known| known.id);
+        let key = (site.clone(), event.camera.clone(), open_alarm);
         let has_room = self.waiting.len() < ALARMS_MAX;
         match self.waiting.get_mut(&key) {
             Some(earlier) if earlier.event == events.event || earlier.last == events.last => {}
@@ -78,10 +84,10 @@ impl AlarmQueue {
         }
     }
 
-    /// Returns what the log should get now. It stays here until [`Self::told`] is called.
+    /// Returns the sightings that the log should get now. They stay queued until [`Self::mark_logged`] is called.
     pub fn due(&self, logged: &Alarms, now: UnixMicros) -> Vec<Sighting> {
         let are_repeats_due =
-            self.repeats_told.is_none_or(|told| now.since(told).max(told.since(now)) >= REPEATS_EVERY);
+            self.repeats_logged_at.is_none_or(|at| now.since(at).max(at.since(now)) >= REPEATS_INTERVAL);
         let is_news = |site: &SiteId, camera: &str, repeats: Option<u64>, events: &AlarmEvents| {
             let repeated = logged.of(site, camera).filter(|known| Some(known.id) == repeats);
             repeated.is_none_or(|known| {
@@ -96,18 +102,20 @@ impl AlarmQueue {
         let sighting = |((site, camera, repeats), events): (&(SiteId, String, Option<u64>), &AlarmEvents)| {
             Sighting { site: site.clone(), camera: camera.clone(), events: events.clone(), repeats: *repeats }
         };
-        let mut due = Vec::from_iter(due.take(IN_ONE_ENTRY_MAX).map(sighting));
-        // The repeats of a camera's last alarm have to be counted before its next alarm replaces that.
+        let mut due = Vec::from_iter(due.take(SIGHTINGS_PER_ENTRY_MAX).map(sighting));
+        // The repeats of a camera's last alarm have to be counted before its next alarm replaces it.
         due.sort_by_key(|sighting| sighting.repeats.is_none());
         due
     }
 
-    pub fn told(&mut self, sightings: &[Sighting], now: UnixMicros) {
+    /// Removes the sightings that the control log has taken from the queue.
+    pub fn mark_logged(&mut self, sightings: &[Sighting], now: UnixMicros) {
         for Sighting { site, camera, repeats, .. } in sightings {
             self.waiting.remove(&(site.clone(), camera.clone(), *repeats));
         }
-        self.repeats_told =
-            Some(now).filter(|_| sightings.iter().any(|one| one.repeats.is_some())).or(self.repeats_told);
+        if sightings.iter().any(|sighting| sighting.repeats.is_some()) {
+            self.repeats_logged_at = Some(now);
+        }
     }
 }
 
@@ -158,7 +166,7 @@ mod tests {
     /// Returns whether an entry was made.
     fn tell(queue: &mut AlarmQueue, log: &mut Alarms, now: UnixMicros) -> bool {
         let due = queue.due(log, now);
-        queue.told(&due, now);
+        queue.mark_logged(&due, now);
         let is_due = !due.is_empty();
         if is_due {
             log.apply((0, now), &AlarmCommand::Raise(due)).unwrap();

@@ -9,13 +9,13 @@ use wire::{SiteId, UnixMicros};
 
 use super::refusal::CommandRefusal;
 
-/// The alarms of a hub. Beyond that the oldest gives way, and acknowledged ones do so first.
+/// The most alarms that a hub keeps. Beyond that the oldest are dropped, and acknowledged alarms before open ones.
 pub const ALARMS_MAX: usize = 5000;
-/// The cameras of one site that can have an alarm, so that a stolen recorder can't push out the alarms of other sites.
-pub const OF_SITE_MAX: usize = 256;
-/// The kinds of events that an alarm lists.
+/// The most cameras of one site that can have an alarm, so that a stolen recorder can't push out the alarms of other sites.
+pub const ALARMS_PER_SITE_MAX: usize = 256;
+/// The most kinds of events that one alarm lists.
 pub const KINDS_MAX: usize = 8;
-/// An older event raises no alarm.
+/// An event that is older than this raises no alarm.
 pub const EVENT_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// A site and its standby may both find one event, with starts that differ by less than this.
 const SAME_EVENT_WITHIN: Duration = Duration::from_secs(2);
@@ -24,12 +24,15 @@ const SAME_EVENT_WITHIN: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarms {
     sites: BTreeMap<SiteId, Arc<BTreeMap<String, Alarm>>>,
+    /// The id of the newest alarm, or 0 if none was ever raised.
     last_id: u64,
 }
 
+/// An alarm of one camera. It is open until a guard acknowledges it, and further events of the camera are added to it meanwhile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarm {
     pub id: u64,
+    /// The time of the log's entry that raised the alarm.
     pub raised: UnixMicros,
     pub events: AlarmEvents,
     pub acknowledgement: Option<Acknowledgement>,
@@ -38,18 +41,21 @@ pub struct Alarm {
 /// Events of one camera that count as one alarm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlarmEvents {
-    /// The id, the start, the kind, the label and the beginning of the text of the first one.
+    /// The id of the first event. `start`, `kind`, `label` and `text` describe that event too.
     pub event: u64,
     pub start: UnixMicros,
     pub kind: String,
     pub label: Option<String>,
+    /// The beginning of the first event's text. It is removed when the alarm is acknowledged, and so is the label.
     pub text: Option<String>,
-    /// The start of the last one, but never later than the time at which it has reached the hub.
+    /// The start of the last event, but never later than the time at which that event reached the hub.
     pub last: UnixMicros,
     pub count: u64,
+    /// The kinds of the events, up to [`KINDS_MAX`].
     pub kinds: BTreeSet<String>,
 }
 
+/// Who has acknowledged an alarm, when, and with what note.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
     pub by: String,
@@ -57,25 +63,23 @@ pub struct Acknowledgement {
     pub note: String,
 }
 
-/// What one node has seen of a camera since it last told the log.
+/// The alarm events that one node has seen of one camera since it last reported to the control log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sighting {
     pub site: SiteId,
     pub camera: String,
     pub events: AlarmEvents,
-    /// The alarm that was open when they arrived. They belong to it even if it has been acknowledged since.
+    /// The id of the alarm that was open when the events arrived. They belong to that alarm even if it has been acknowledged since.
     pub repeats: Option<u64>,
 }
 
+/// A change to the [`Alarms`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlarmCommand {
+    /// Raises an alarm for each sighting, or adds its events to the alarm that they repeat.
     Raise(Vec<Sighting>),
-    /// The first acknowledgement counts.
-    Acknowledge {
-        id: u64,
-        by: String,
-        note: String,
-    },
+    /// Acknowledges an open alarm. Only the first acknowledgement counts.
+    Acknowledge { id: u64, by: String, note: String },
 }
 
 impl Alarm {
@@ -83,7 +87,7 @@ impl Alarm {
         self.acknowledgement.is_none()
     }
 
-    /// Whether an event with this id and start has been counted, or is older than one that has.
+    /// Whether the alarm has counted the event with this id and start, or a later event.
     pub fn covers(&self, event: u64, start: UnixMicros) -> bool {
         let slack = if self.is_open() { Duration::ZERO } else { SAME_EVENT_WITHIN };
         event == self.events.event || start <= self.events.last + slack
@@ -91,6 +95,7 @@ impl Alarm {
 }
 
 impl AlarmEvents {
+    /// Counts the `later` events as repeats. The description of the first event stays.
     pub fn add(&mut self, later: &Self) {
         self.last = self.last.max(later.last);
         self.count = self.count.saturating_add(later.count);
@@ -101,10 +106,12 @@ impl AlarmEvents {
 }
 
 impl Alarms {
+    /// Whether no alarm was ever raised.
     pub fn is_empty(&self) -> bool {
         self.last_id == 0
     }
 
+    /// Returns the camera's last alarm, whether it is open or acknowledged.
     pub fn of(&self, site: &SiteId, camera: &str) -> Option<&Alarm> {
         self.sites.get(site)?.get(camera)
     }
@@ -115,12 +122,14 @@ impl Alarms {
             .flat_map(|(site, cameras)| cameras.iter().map(move |(camera, alarm)| (site, camera, alarm)))
     }
 
-    /// Whether the camera can have an alarm.
+    /// Whether the camera can have an alarm without its site exceeding [`ALARMS_PER_SITE_MAX`].
     pub fn has_room(&self, site: &SiteId, camera: &str) -> bool {
-        self.sites.get(site).is_none_or(|cameras| cameras.len() < OF_SITE_MAX || cameras.contains_key(camera))
+        self.sites
+            .get(site)
+            .is_none_or(|cameras| cameras.len() < ALARMS_PER_SITE_MAX || cameras.contains_key(camera))
     }
 
-    /// `index` and `time` are those of the command's entry in the log.
+    /// Applies a command, and refuses one that changes nothing. `index` and `time` are those of the command's entry in the log.
     pub fn apply(
         &mut self,
         (index, time): (u64, UnixMicros),
@@ -142,8 +151,9 @@ impl Alarms {
                 let alarm = self.cameras_of(&site).get_mut(&camera).ok_or(CommandRefusal::NoChange)?;
                 alarm.acknowledgement =
                     Some(Acknowledgement { by: by.clone(), at: time, note: note.clone() });
-                // From now on, only those who may see that time get the event's words.
-                (alarm.events.label, alarm.events.text) = (None, None);
+                // From now on, the event's label and text go only to those who may see the time of the event.
+                alarm.events.label = None;
+                alarm.events.text = None;
             }
         }
         Ok(())
@@ -153,14 +163,14 @@ impl Alarms {
         Arc::make_mut(self.sites.entry(site.clone()).or_default())
     }
 
-    /// Returns whether anything has changed.
+    /// Raises a new alarm for the sighting, or adds its events to the camera's alarm. Returns whether anything has changed.
     fn raise(
         &mut self,
         (index, time): (u64, UnixMicros),
         Sighting { site, camera, events, repeats }: &Sighting,
     ) -> bool {
         let known = self.of(site, camera);
-        // Another node has seen the same.
+        // Events that are no later than the known ones were already reported by another node.
         if known.is_some_and(|known| events.last <= known.events.last) || !self.has_room(site, camera) {
             return false;
         }
@@ -175,7 +185,8 @@ impl Alarms {
         true
     }
 
-    /// An acknowledged alarm is kept for as long as its events could raise it again.
+    /// Drops the alarms that are no longer needed, and any beyond [`ALARMS_MAX`]. An acknowledged alarm is needed for as long as its
+    /// events could raise it again.
     fn make_room(&mut self, now: UnixMicros) {
         let is_needed = |alarm: &Alarm| alarm.is_open() || now.since(alarm.events.last) <= EVENT_AGE_MAX;
         let mut ranked = Vec::from_iter(
@@ -187,10 +198,9 @@ impl Alarms {
         let dropped = ranked
             .into_iter()
             .enumerate()
-            .take_while(|(place, ((is_needed, ..), ..))| *place < excess || !is_needed);
-        for (site, camera) in
-            Vec::from_iter(dropped.map(|(_, (_, site, camera))| (site.clone(), camera.clone())))
-        {
+            .take_while(|(rank, ((is_needed, ..), ..))| *rank < excess || !is_needed);
+        let dropped = Vec::from_iter(dropped.map(|(_, (_, site, camera))| (site.clone(), camera.clone())));
+        for (site, camera) in dropped {
             self.cameras_of(&site).remove(&camera);
         }
         self.sites.retain(|_, cameras| !cameras.is_empty());
@@ -261,7 +271,7 @@ mod tests {
         apply(&mut alarms, 10, raise(0, 2));
         apply(&mut alarms, 12, acknowledge(11, "ada"));
         apply(&mut alarms, 20, raise(1, 2 * ALARMS_MAX));
-        assert_eq!(alarms.all().count(), 2 + OF_SITE_MAX);
+        assert_eq!(alarms.all().count(), 2 + ALARMS_PER_SITE_MAX);
         (2..50).for_each(|site| assert!(apply(&mut alarms, 30, raise(site, 98))));
         apply(&mut alarms, 40, raise(50, 39));
         let ids = Vec::from_iter(alarms.all().map(|(.., alarm)| alarm.id));

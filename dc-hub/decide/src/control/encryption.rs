@@ -1,4 +1,5 @@
-//! The sites that encrypt their footage, and from where they may ask for it. `docs/design/encryption.md` has the rule.
+//! The sites that encrypt their footage, and the addresses from which they may ask for keys and footage.
+//! `docs/design/encryption.md` has the rule.
 
 use std::collections::BTreeMap;
 
@@ -7,60 +8,62 @@ use wire::{SiteId, UnixMicros};
 
 use crate::NodeId;
 
+/// What the control log keeps about encryption at sites: the hub's keys, and where each site's recorder may connect from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EncryptionRecord {
     /// The hub's keys by their fingerprints, each sealed to the nodes that have it. None is ever dropped.
     pub keys: BTreeMap<String, BTreeMap<NodeId, String>>,
-    /// A site stays here whatever it says later, since a thief may be speaking.
+    /// The sites that encrypt their footage. A site stays listed whatever it says later, since a thief may be speaking.
     pub sites: BTreeMap<SiteId, EncryptingSite>,
 }
 
+/// Where the recorder of a site that encrypts may connect from, and where it waits for a confirmation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EncryptingSite {
+    /// The place that an administrator has last confirmed. Without one, the recorder isn't admitted anywhere.
     pub confirmed: Option<Whereabouts>,
-    /// Where its recorder was seen last, if that isn't admitted.
+    /// Where the recorder was seen last, if it isn't admitted there.
     pub waiting: Option<Whereabouts>,
 }
 
-/// Where a recorder connects from.
+/// The address from which a recorder connects, with what is known about that address and that recorder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Whereabouts {
     /// An IPv4 address, or an IPv6 network.
     pub address: String,
+    /// The recorder has said that it connects through a proxy.
     pub by_proxy: bool,
     /// Another site has this address too.
     pub is_shared: bool,
     /// The hash of a secret that the recorder loses with its power.
     pub pass: String,
-    /// When its certificate was issued.
+    /// When the recorder's certificate was issued.
     pub certificate: UnixMicros,
 }
 
+/// A change to the [`EncryptionRecord`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EncryptionCommand {
-    HoldKey {
-        fingerprint: String,
-        node: NodeId,
-        sealed: String,
-    },
-    Seen {
-        site: SiteId,
-        at: Whereabouts,
-    },
-    /// It concerns only the sites that still wait at these places.
+    /// Stores the hub's key with this fingerprint, sealed to `node`.
+    HoldKey { fingerprint: String, node: NodeId, sealed: String },
+    /// Notes where a site's recorder has connected from, and lists the site as one that encrypts.
+    Seen { site: SiteId, at: Whereabouts },
+    /// Confirms these places for their sites. A site that no longer waits at exactly that place is left as it is.
     Confirm(BTreeMap<SiteId, Whereabouts>),
 }
 
 impl EncryptingSite {
-    /// Whether a recorder there gets keys and footage.
+    /// Whether a recorder that connects from `at` gets keys and footage. It needs the confirmed address, and also the confirmed pass
+    /// if that address may be a proxy's or is shared with another site.
     pub fn admits(&self, at: &Whereabouts) -> bool {
         self.confirmed.as_ref().is_some_and(|confirmed| {
-            let is_own = [confirmed, at].iter().all(|one| !one.by_proxy && !one.is_shared);
-            confirmed.address == at.address && (is_own || confirmed.pass == at.pass)
+            let is_exclusive = [confirmed, at].iter().all(|place| !place.by_proxy && !place.is_shared);
+            confirmed.address == at.address && (is_exclusive || confirmed.pass == at.pass)
         })
     }
 
-    /// A doubt about the confirmed address stays, since a thief would keep quiet about a proxy.
+    /// Returns the site's record after its recorder was seen at `at`. Once the confirmed address is marked as a proxy's or as shared,
+    /// it stays so, since a thief would keep quiet about a proxy.
     #[must_use]
     pub fn seen_at(&self, at: &Whereabouts) -> Self {
         let mut confirmed = self.confirmed.clone();
@@ -98,17 +101,15 @@ impl EncryptionRecord {
         }
     }
 
-    /// For a restore. An address counts only if both states have confirmed it.
+    /// Adds the keys and sites of a `newer` state to a restored one. An address stays confirmed only if both states have the same
+    /// confirmation.
     pub(super) fn add_from(&mut self, newer: &Self) {
         for (fingerprint, holders) in &newer.keys {
             self.keys.entry(fingerprint.clone()).or_default().extend(holders.clone());
         }
         for (site, later) in &newer.sites {
-            self.sites
-                .entry(site.clone())
-                .or_default()
-                .confirmed
-                .take_if(|own| later.confirmed.as_ref() != Some(own));
+            let known = self.sites.entry(site.clone()).or_default();
+            known.confirmed.take_if(|confirmed| later.confirmed.as_ref() != Some(confirmed));
         }
     }
 }

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use crate::time::BootInstant;
 
-/// When silence of several sites counts as one event.
+/// The thresholds from which the silence of several sites counts as one event. All of them must be met.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CorrelatedSilenceThresholds {
-    /// At least so many sites…
+    /// The least number of sites that must have fallen silent.
     pub sites_min: usize,
-    /// …and so many percent of all…
+    /// The least share of all sites that must have fallen silent, in percent.
     pub percent_min: usize,
+    /// The time within which those sites must have fallen silent.
     pub window: Duration,
 }
 
@@ -21,17 +22,22 @@ impl Default for CorrelatedSilenceThresholds {
 }
 
 impl CorrelatedSilenceThresholds {
-    /// Whether the recorder that fell silent at `pivot` did so together with so many others that it is one
-    /// event. `fell` has the times of the last heartbeats of all silent recorders, sorted.
-    pub fn is_correlated(&self, pivot: BootInstant, fell: &[BootInstant], of: usize) -> bool {
-        assert!(fell.is_sorted());
+    /// Whether the recorder that fell silent at `pivot` did so together with so many others that it is one event. `silent_since` has
+    /// the times of the last heartbeats of all silent recorders, sorted.
+    pub fn is_correlated(
+        &self,
+        pivot: BootInstant,
+        silent_since: &[BootInstant],
+        total_sites: usize,
+    ) -> bool {
+        assert!(silent_since.is_sorted());
         // The window with the most recorders begins with one of the last heartbeats.
         let mut end = 0;
-        fell.iter().enumerate().any(|(begin, from)| {
-            while fell.get(end).is_some_and(|at| at.since(*from) <= self.window) {
+        silent_since.iter().enumerate().any(|(begin, from)| {
+            while silent_since.get(end).is_some_and(|at| at.since(*from) <= self.window) {
                 end += 1;
             }
-            *from <= pivot && pivot.since(*from) <= self.window && self.is_many(end - begin, of)
+            *from <= pivot && pivot.since(*from) <= self.window && self.is_many(end - begin, total_sites)
         })
     }
 
@@ -40,8 +46,8 @@ impl CorrelatedSilenceThresholds {
         one.since(other).max(other.since(one)) <= self.window
     }
 
-    fn is_many(&self, sites: usize, of: usize) -> bool {
-        sites >= self.sites_min && sites * 100 >= of * self.percent_min
+    fn is_many(&self, sites: usize, total_sites: usize) -> bool {
+        sites >= self.sites_min && sites * 100 >= total_sites * self.percent_min
     }
 }
 
@@ -49,9 +55,13 @@ impl CorrelatedSilenceThresholds {
 mod tests {
     use super::*;
 
-    fn together(at_s: &[u64], pivot_s: u64, of: usize) -> bool {
-        let fell: Vec<BootInstant> = at_s.iter().map(|s| BootInstant(s * 1_000_000)).collect();
-        CorrelatedSilenceThresholds::default().is_correlated(BootInstant(pivot_s * 1_000_000), &fell, of)
+    fn together(at_s: &[u64], pivot_s: u64, total_sites: usize) -> bool {
+        let silent_since: Vec<BootInstant> = at_s.iter().map(|s| BootInstant(s * 1_000_000)).collect();
+        CorrelatedSilenceThresholds::default().is_correlated(
+            BootInstant(pivot_s * 1_000_000),
+            &silent_since,
+            total_sites,
+        )
     }
 
     #[test]

@@ -8,19 +8,21 @@ use std::time::Duration;
 use crate::ids::SiteId;
 use crate::time::BootInstant;
 
-/// A crowd is at least so many sites, and so many percent of all, within the window. A few stolen recorders are none.
+/// A crowd is at least this many sites, and [`PERCENT_MIN`] percent of all sites, that come back within [`WINDOW`]. So a few stolen
+/// recorders can't make a crowd.
 const SITES_MIN: usize = 3;
 const PERCENT_MIN: usize = 2;
 const WINDOW: Duration = Duration::from_secs(5);
 
+/// Counts the sites that have just come back after a silence, to detect a crowd: many sites reconnecting at once.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Crowd {
-    /// The latest returns, each of another site. No more are kept than make a crowd.
+    /// The sites that came back last, each once and with the time. No more are kept than make a crowd.
     returns: VecDeque<(BootInstant, SiteId)>,
 }
 
 impl Crowd {
-    /// A site was heard after a silence. Returns whether it is one of a crowd.
+    /// Notes that a site was heard after a silence, and returns whether the site is part of a crowd.
     pub(crate) fn handle_return(&mut self, now: BootInstant, site: &SiteId, all_sites: usize) -> bool {
         let size = SITES_MIN.max(all_sites * PERCENT_MIN / 100);
         self.returns.retain(|(at, other)| other != site && now.since(*at) <= WINDOW);

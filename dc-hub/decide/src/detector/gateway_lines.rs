@@ -7,9 +7,10 @@ use crate::ids::PathId;
 use crate::time::BootInstant;
 use crate::witness::ROUTINE_INTERVAL;
 
-/// After this time without a heartbeat of a gateway its line counts as interrupted: two are missing.
+/// After this time without a heartbeat of a gateway, its line counts as interrupted: two heartbeats are missing.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(1_250);
 
+/// The heartbeats and liveness proofs that have come through a site's gateways, for at most [`wire::PATHS_MAX`] lines.
 #[derive(Clone, Debug, Default)]
 pub(super) struct GatewayLines(BTreeMap<PathId, GatewayLine>);
 
@@ -36,6 +37,7 @@ impl GatewayLines {
         line.last_proof = line.last_proof.max(Some(challenged));
     }
 
+    /// Returns when the newest challenge that the recorder has signed was sent, over any line.
     pub(super) fn last_proof(&self) -> Option<BootInstant> {
         self.0.values().filter_map(|line| line.last_proof).max()
     }
@@ -45,14 +47,15 @@ impl GatewayLines {
         self.0.get(line).is_some_and(|line| line.heard_since <= from && line.last_heard >= to)
     }
 
-    /// Whether proofs still came over this line at `at`, so that their absence since then means something.
-    /// One may have been lost.
+    /// Whether proofs still came over this line at `at`, so that their absence since then means something. It allows for one lost
+    /// proof.
     pub(super) fn carried_proofs(&self, line: &PathId, at: BootInstant) -> bool {
         let last_proof = self.0.get(line).and_then(|line| line.last_proof);
         last_proof.is_some_and(|proof| at.since(proof) <= 2 * ROUTINE_INTERVAL)
     }
 
-    /// Gateways name their lines themselves, so the one heard longest ago makes room for a new one.
+    /// Returns the record of a line, which is added if it is new. Gateways name their lines themselves, so the number is limited, and
+    /// the line that was heard longest ago makes room.
     fn line(&mut self, now: BootInstant, name: &PathId) -> &mut GatewayLine {
         if self.0.len() >= wire::PATHS_MAX && !self.0.contains_key(name) {
             let oldest = self.0.values().map(|line| line.last_heard).min();

@@ -4,21 +4,20 @@ use std::time::Duration;
 
 /// Buckets per doubling of the gap. Gaps are rounded up to the end of their bucket, by a quarter at most.
 const BUCKETS_PER_DOUBLING: u32 = 4;
-/// From 2^LOWEST microseconds (1 ms)…
-const LOWEST: u32 = 10;
-/// …over so many doublings (1,000 s).
+/// The first bucket begins at 2 to this power, in microseconds (1 ms).
+const LOWEST_EXPONENT: u32 = 10;
+/// The buckets cover this many doublings, which reach to 1,000 s.
 const DOUBLINGS: u32 = 20;
 const BUCKETS: usize = (BUCKETS_PER_DOUBLING * DOUBLINGS) as usize;
-/// Once this many gaps are stored, every bucket is halved. At two heartbeats per second that is every half
-/// hour.
-const SAMPLES_MIN: u32 = 4_096;
+/// Once this many gaps are stored, every bucket is halved. At two heartbeats per second, that many arrive in half an hour.
+const HALVE_AT_SAMPLES: u32 = 4_096;
 
-/// Gaps, counted by size.
+/// Counts the gaps between a recorder's heartbeats by their length, in logarithmic buckets.
 #[derive(Clone, Debug)]
 pub struct HeartbeatIntervalHistogram {
     counts: [u16; BUCKETS],
     total: u32,
-    /// Cached: it is read more often than it changes.
+    /// The 99.9th percentile, which is cached because it is read more often than it changes.
     p999: Duration,
 }
 
@@ -33,7 +32,7 @@ impl HeartbeatIntervalHistogram {
         let bucket = bucket_of(gap);
         self.counts[bucket] += 1;
         self.total += 1;
-        if self.total >= SAMPLES_MIN {
+        if self.total >= HALVE_AT_SAMPLES {
             self.forget_half();
         }
         // Only a gap above the percentile, or enough gaps below it, can move it.
@@ -42,7 +41,7 @@ impl HeartbeatIntervalHistogram {
         }
     }
 
-    /// The 99.9th percentile; with fewer than a thousand gaps, the longest one.
+    /// Returns the 99.9th percentile of the gaps, or the longest gap if there are fewer than a thousand.
     pub fn p999(&self) -> Duration {
         self.p999
     }
@@ -69,17 +68,17 @@ impl HeartbeatIntervalHistogram {
 }
 
 fn bucket_of(gap: Duration) -> usize {
-    let micros = u64::try_from(gap.as_micros()).unwrap_or(u64::MAX).max(1 << LOWEST);
+    let micros = u64::try_from(gap.as_micros()).unwrap_or(u64::MAX).max(1 << LOWEST_EXPONENT);
     let doubling = micros.ilog2();
     // The two bits below the highest one select the quarter.
     let quarter = (micros >> (doubling - 2)) & 3;
-    let bucket = u64::from((doubling - LOWEST) * BUCKETS_PER_DOUBLING) + quarter;
+    let bucket = u64::from((doubling - LOWEST_EXPONENT) * BUCKETS_PER_DOUBLING) + quarter;
     usize::try_from(bucket).unwrap_or(BUCKETS).min(BUCKETS - 1)
 }
 
 fn upper_end(bucket: usize) -> Duration {
-    let (doubling, quarter) =
-        (bucket as u32 / BUCKETS_PER_DOUBLING + LOWEST, bucket as u64 % u64::from(BUCKETS_PER_DOUBLING));
+    let doubling = bucket as u32 / BUCKETS_PER_DOUBLING + LOWEST_EXPONENT;
+    let quarter = bucket as u64 % u64::from(BUCKETS_PER_DOUBLING);
     Duration::from_micros((5 + quarter) << (doubling - 2))
 }
 
@@ -118,7 +117,7 @@ mod tests {
         (0..100).for_each(|_| gaps.add(ms(8_000)));
         (0..100_000).for_each(|_| gaps.add(ms(500)));
         assert!(gaps.p999() < ms(700), "{:?}", gaps.p999());
-        assert!(gaps.total < SAMPLES_MIN);
+        assert!(gaps.total < HALVE_AT_SAMPLES);
     }
 
     #[test]

@@ -8,7 +8,7 @@
 //! Nor does a silence count while this voter is too busy to have heard the recorder, unless its connection was closed.
 //! A proof through a gateway (see [`witness`](crate::witness)) ends a silence like a heartbeat does.
 //!
-//! It must not know about rounds, epochs or other voters.
+//! This module must not know about rounds, epochs or other voters.
 
 pub mod correlated;
 mod crowd;
@@ -39,30 +39,32 @@ use gateway_lines::GatewayLines;
 use heartbeat_intervals::HeartbeatIntervalHistogram;
 use progress::CameraProgress;
 
-/// Ended runs that are remembered, so that their late heartbeats are ignored.
+/// How many ended runs of a recorder are remembered, so that their late heartbeats are ignored.
 const RUNS_REMEMBERED: usize = 8;
 
-/// What one voter knows about one recorder.
+/// What one voter knows about one recorder: its heartbeats, the state of the path to it, and the progress of its cameras.
 #[derive(Clone, Debug)]
 pub struct FailureDetector {
     /// Silence is counted from here at the earliest: the start of watching, or the end of a problem of this
     /// voter itself.
     watching_since: BootInstant,
     last_heartbeat: Option<LastHeartbeat>,
-    /// Runs heard before the present one, with the number of the last heartbeat of each.
-    ended: VecDeque<(OriginId, u64)>,
+    /// The runs that were heard before the present run, each with the number of its last heartbeat.
+    ended_runs: VecDeque<(OriginId, u64)>,
     gaps: HeartbeatIntervalHistogram,
-    /// A long gap between heartbeats, until it is known whether the path was up meanwhile.
-    pending: Option<(BootInstant, BootInstant)>,
-    path: Option<ReceivedProbeResults>,
-    /// The last report of the host before, which knows more about the beginning of a silence than one that has just begun to ask.
-    former_path: Option<ReceivedProbeResults>,
-    /// The beginning of a silence, and for how long the path has been up during it, in all.
+    /// The start and end of a long gap between heartbeats. It waits here until a report shows whether the path was up meanwhile.
+    unconfirmed_gap: Option<(BootInstant, BootInstant)>,
+    /// The latest report on which cameras answer the probes of the candidate host, which would take over.
+    report: Option<ReceivedProbeResults>,
+    /// The last report of the previous candidate host. It knows more about the beginning of a silence than a host that has just begun
+    /// to probe.
+    former_report: Option<ReceivedProbeResults>,
+    /// The beginning of a silence, and the total time for which the path has been up during that silence.
     up_in_silence: (BootInstant, Duration),
     busy: Busy,
     /// When the present run was last heard again after a silence.
     returned_at: Option<BootInstant>,
-    /// The connection of the last run was closed as when its process dies, and nothing was heard since.
+    /// The connection of the last run was closed as it is when the recorder's process dies, and no heartbeat has arrived since.
     is_closed: bool,
     /// When a camera was last reported to answer the candidate host.
     camera_answered_at: Option<BootInstant>,
@@ -70,6 +72,7 @@ pub struct FailureDetector {
     gateways: GatewayLines,
 }
 
+/// The newest heartbeat of the present run, with the time and the paths of its arrival.
 #[derive(Clone, Debug)]
 struct LastHeartbeat {
     at: BootInstant,
@@ -77,13 +80,13 @@ struct LastHeartbeat {
     number: u64,
     applied_index: u64,
     path: PathId,
-    /// Other paths over which the same heartbeat arrived.
+    /// The other paths over which the same heartbeat arrived.
     other_paths: Vec<PathId>,
 }
 
 impl LastHeartbeat {
-    /// Heartbeats are sent over several paths at once, and the recorder may have fallen silent on any of
-    /// them.
+    /// Notes that heartbeat `number` has also arrived over `path`, if it is the newest. Heartbeats are sent over several paths at
+    /// once, and the recorder may have fallen silent on any of them.
     fn add_path(&mut self, path: &PathId, number: u64) {
         let known = self.path == *path || self.other_paths.contains(path);
         if number == self.number && !known && self.other_paths.len() < wire::PATHS_MAX {
@@ -92,13 +95,13 @@ impl LastHeartbeat {
     }
 }
 
-/// Whether a heartbeat is newer than all before.
+/// Whether a heartbeat is newer than all that were heard before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeartbeatFreshness {
-    /// A newer heartbeat was heard before.
+    /// This heartbeat or a newer one was heard before.
     Old,
     New {
-        /// Whether it is the first one of its run.
+        /// The heartbeat is the first that was heard of its run.
         first: bool,
     },
 }
@@ -108,11 +111,11 @@ impl FailureDetector {
         Self {
             watching_since: now,
             last_heartbeat: None,
-            ended: VecDeque::new(),
+            ended_runs: VecDeque::new(),
             gaps: HeartbeatIntervalHistogram::default(),
-            pending: None,
-            path: None,
-            former_path: None,
+            unconfirmed_gap: None,
+            report: None,
+            former_report: None,
             up_in_silence: (now, Duration::ZERO),
             busy: Busy::default(),
             returned_at: None,
@@ -123,6 +126,7 @@ impl FailureDetector {
         }
     }
 
+    /// Records a heartbeat that has arrived over `path`, and returns whether it is new. An old heartbeat ends no silence.
     pub fn handle_heartbeat(
         &mut self,
         now: BootInstant,
@@ -154,38 +158,40 @@ impl FailureDetector {
         HeartbeatFreshness::New { first }
     }
 
-    /// A standby's host reported which cameras answer.
+    /// Records the report of a standby's host on which cameras answer its probes.
     pub fn handle_probe_results(&mut self, now: BootInstant, answers: &CameraProbeResults) {
-        let view = ReceivedProbeResults::of(now, answers);
-        if let Some((from, to)) = self.pending
-            && view.observed_until() >= to
+        let report = ReceivedProbeResults::of(now, answers);
+        if let Some((from, to)) = self.unconfirmed_gap
+            && report.observed_until() >= to
         {
-            if view.was_up(from, to) {
+            if report.was_up(from, to) {
                 self.gaps.add(to.since(from));
             }
-            self.pending = None;
+            self.unconfirmed_gap = None;
         }
-        let counted =
-            self.path.as_ref().map_or(now, ReceivedProbeResults::observed_until).max(self.silent_since());
-        let more = view.observed_until().since(counted).min(answers.path_up_for.unwrap_or_default());
-        self.up_in_silence = (self.silent_since(), self.path_up_in_silence() + more);
+        let counted_until =
+            self.report.as_ref().map_or(now, ReceivedProbeResults::observed_until).max(self.silent_since());
+        let more_uptime =
+            report.observed_until().since(counted_until).min(answers.path_up_for.unwrap_or_default());
+        self.up_in_silence = (self.silent_since(), self.path_up_in_silence() + more_uptime);
         if answers.any_camera_answers() {
             self.camera_answered_at = Some(now);
         }
-        let Some(former) = self.path.replace(view).filter(|former| former.answers.host != answers.host)
+        let Some(former) = self.report.replace(report).filter(|former| former.answers.host != answers.host)
         else {
             return;
         };
         if former.up_since().is_some_and(|begun| begun <= self.silent_since()) {
-            self.former_path = Some(former);
+            self.former_report = Some(former);
         }
     }
 
-    /// A connection of this run was closed without a goodbye.
+    /// Notes that a connection of the run `origin` was closed without a goodbye. Only the run that was heard last counts.
     pub fn handle_closed(&mut self, origin: OriginId) {
         self.is_closed |= self.origin() == Some(origin);
     }
 
+    /// Tells the detector when this voter was last too busy to hear recorders.
     pub fn set_busy(&mut self, busy: Busy) {
         self.busy = busy;
     }
@@ -195,34 +201,40 @@ impl FailureDetector {
         up_for >= timers.reopen_wait && now >= self.reconnected_by(now, up_for, timers)
     }
 
-    /// A busy host misses its cameras' answers now and then. The wait for a busy voter goes on after such an interruption, since it
-    /// would never end if it began anew.
+    /// Returns the time by which a running recorder would have reconnected, given how busy this voter has been. A busy host misses
+    /// its cameras' answers now and then. The wait goes on after such an interruption of the path, since it would never end if it
+    /// began anew.
     fn reconnected_by(&self, now: BootInstant, up_for: Duration, timers: &DetectorTimers) -> BootInstant {
-        self.excuses().reconnected_by(now - up_for.max(self.path_up_in_silence()), timers)
+        self.effective_busy().reconnected_by(now - up_for.max(self.path_up_in_silence()), timers)
     }
 
+    /// Returns the total time for which the path has been up during the present silence.
     fn path_up_in_silence(&self) -> Duration {
         let (began, up_for) = self.up_in_silence;
         if began == self.silent_since() { up_for } else { Duration::ZERO }
     }
 
-    /// Whether it fell silent just after coming back in a crowd. Its first heartbeats don't show that all its connections are up.
+    /// Whether the recorder fell silent just after coming back in a [`Crowd`]. Its first heartbeats don't show that all its
+    /// connections are up.
     fn is_reconnecting(&self, timers: &DetectorTimers) -> bool {
         let silent = self.silent_since();
-        self.returned_at
-            .is_some_and(|at| silent.since(at) < timers.reopen_wait && self.excuses().crowd_at >= Some(at))
+        self.returned_at.is_some_and(|at| {
+            silent.since(at) < timers.reopen_wait && self.effective_busy().crowd_at >= Some(at)
+        })
     }
 
-    fn excuses(&self) -> Busy {
+    /// Returns how busy this voter has been, as far as that can explain the silence. It explains nothing once the recorder's
+    /// connection was closed.
+    fn effective_busy(&self) -> Busy {
         if self.is_closed { Busy::default() } else { self.busy }
     }
 
-    /// A gateway of the site was heard on its line.
+    /// Notes that a gateway of the site was heard on `line`.
     pub fn handle_gateway_heartbeat(&mut self, now: BootInstant, line: &PathId) {
         self.gateways.handle_heartbeat(now, line);
     }
 
-    /// The recorder has signed the nonce that this voter sent through a gateway at `challenged`.
+    /// Notes that the recorder has signed the nonce that this voter sent through a gateway at the time `challenged`.
     pub fn handle_liveness_proof(&mut self, line: &PathId, challenged: BootInstant) {
         self.gateways.handle_liveness_proof(line, challenged);
     }
@@ -237,18 +249,18 @@ impl FailureDetector {
         self.last_heartbeat().max(self.gateways.last_proof())
     }
 
-    /// Since when no heartbeat has arrived, whatever gateways relay.
+    /// Returns the time since which no heartbeat has arrived. Proofs that gateways relay don't count.
     pub fn without_heartbeat_since(&self) -> BootInstant {
         self.last_heartbeat().map_or(self.watching_since, |at| at.max(self.watching_since))
     }
 
-    /// Silence before `now` doesn't count: this voter itself had a problem.
+    /// Discards the silence before `now`, because this voter itself had a problem.
     pub fn ignore_past_silence(&mut self, now: BootInstant) {
         self.watching_since = now;
-        self.pending = None;
+        self.unconfirmed_gap = None;
     }
 
-    /// So much of the silence before `now` doesn't count: this voter may not have been listening for that long.
+    /// Shortens the silence before `now` by `length`, because this voter may not have been listening for that long.
     pub fn deduct_from_silence(&mut self, now: BootInstant, length: Duration) {
         self.ignore_past_silence(now.min(self.silent_since() + length));
     }
@@ -283,27 +295,27 @@ impl FailureDetector {
         self.last_heartbeat().is_some_and(|at| now.since(at) <= timers.heartbeat_fresh)
     }
 
-    /// The observed silence, if it is long enough to count the recorder as failed.
+    /// Returns the observed silence, if it is long enough to count the recorder as failed.
     pub fn observed_silence(&self, now: BootInstant, timers: &DetectorTimers) -> Option<ObservedSilence> {
-        let quiet = silence::observe(self, now, timers);
-        (quiet.silent_for >= quiet.required).then_some(quiet)
+        let observed = silence::observe(self, now, timers);
+        (observed.silent_for >= observed.required).then_some(observed)
     }
 
     /// When to call [`FailureDetector::observed_silence`] again, if nothing happens before.
     pub fn next_check(&self, now: BootInstant, timers: &DetectorTimers) -> BootInstant {
-        let first = self.silent_since() + timers.short_silence_timeout(self.gaps.p999());
-        let last = self.silent_since() + timers.long_silence;
+        let short_deadline = self.silent_since() + timers.short_silence_timeout(self.gaps.p999());
+        let long_deadline = self.silent_since() + timers.long_silence;
         match now {
-            _ if now < first => first,
-            _ if now < last => last.min(now + timers.recheck_interval),
+            _ if now < short_deadline => short_deadline,
+            _ if now < long_deadline => long_deadline.min(now + timers.recheck_interval),
             _ => now + 10 * timers.recheck_interval,
         }
     }
 
-    /// The candidate host's last report, if it is recent and a camera answered.
+    /// Returns the candidate host's last report, if it is recent and a camera answered.
     pub fn answers(&self, now: BootInstant, timers: &DetectorTimers) -> Option<&CameraProbeResults> {
-        let view = self.path.as_ref()?;
-        (view.is_fresh(now, timers) && view.answers.any_camera_answers()).then_some(&view.answers)
+        let report = self.report.as_ref()?;
+        (report.is_fresh(now, timers) && report.answers.any_camera_answers()).then_some(&report.answers)
     }
 
     /// Whether a successful camera probe was reported at most `time` ago.
@@ -311,7 +323,7 @@ impl FailureDetector {
         self.camera_answered_at.is_some_and(|at| now.since(at) <= time)
     }
 
-    /// Cameras of which nothing new becomes durable although they answer the candidate host. Empty while no
+    /// Returns the cameras of which nothing new becomes durable although they answer the candidate host. The set is empty while no
     /// heartbeats are heard.
     pub fn stalled(&self, now: BootInstant, timers: &DetectorTimers) -> BTreeSet<CameraId> {
         let Some(answers) = self.answers(now, timers).filter(|_| self.is_fresh(now, timers)) else {
@@ -321,7 +333,8 @@ impl FailureDetector {
         self.cameras_without_progress(now, timers.stalled_after).filter(answering).cloned().collect()
     }
 
-    /// Cameras of which nothing new has become durable for longer than this, whatever the cause.
+    /// Returns the cameras of which nothing new has become durable for more than `longer_than`, whatever the cause. Idle cameras are
+    /// left out.
     pub fn cameras_without_progress(
         &self,
         now: BootInstant,
@@ -331,7 +344,7 @@ impl FailureDetector {
         stalled.map(|camera| &camera.camera)
     }
 
-    /// Cameras that are being recorded, with the number of committed keyframes.
+    /// Returns the cameras that are being recorded, each with its number of committed keyframes.
     pub fn recording(&self) -> impl Iterator<Item = (&CameraId, u64)> {
         self.cameras
             .iter()
@@ -339,7 +352,7 @@ impl FailureDetector {
             .map(|camera| (&camera.camera, camera.keyframes))
     }
 
-    /// Cameras that aren't supposed to be recorded now, such as those outside their hours.
+    /// Returns the cameras that aren't supposed to be recorded now, such as those outside their hours.
     pub fn idle(&self) -> impl Iterator<Item = &CameraId> {
         self.cameras.iter().filter(|camera| camera.is_idle()).map(|camera| &camera.camera)
     }
@@ -349,12 +362,13 @@ impl FailureDetector {
         self.gaps.p999()
     }
 
+    /// Returns when the present silence began: at the last sign of life, but not before `watching_since`.
     fn silent_since(&self) -> BootInstant {
         self.last_sign_of_life().map_or(self.watching_since, |at| at.max(self.watching_since))
     }
 
-    /// Records the gap that ends now. A long one counts only if the path was up meanwhile, which the next
-    /// report tells.
+    /// Records the gap between heartbeats that ends now. A long gap counts only if the path was up meanwhile, which the next report
+    /// tells.
     fn record_gap(&mut self, now: BootInstant, first: bool, timers: &DetectorTimers) {
         let Some(last) = self.last_heartbeat().filter(|at| !first && *at >= self.watching_since) else {
             return;
@@ -363,25 +377,27 @@ impl FailureDetector {
         if gap <= timers.plain_gap_max {
             self.gaps.add(gap);
         } else if gap < timers.long_silence {
-            self.pending = Some((last, now));
+            self.unconfirmed_gap = Some((last, now));
         }
     }
 
-    /// Runs have no order, so a late heartbeat of an earlier run looks like a restart. A run that was wrongly
-    /// considered ended is accepted again once the run that seemed to replace it is silent.
+    /// Whether `beat`, which is not from the present run, shows that another run has replaced it. Runs have no order, so a
+    /// late heartbeat of an earlier run looks like a restart. A run that was wrongly considered ended is accepted again once the run
+    /// that seemed to replace it is silent.
     fn is_new_run(&self, now: BootInstant, beat: &Heartbeat, timers: &DetectorTimers) -> bool {
-        match self.ended.iter().find(|(origin, _)| *origin == beat.origin) {
+        match self.ended_runs.iter().find(|(origin, _)| *origin == beat.origin) {
             None => true,
             Some((_, number)) => beat.number > *number && !self.is_fresh(now, timers),
         }
     }
 
+    /// Remembers the present run as ended, and forgets its cameras, since the run `origin` replaces it.
     fn begin_run(&mut self, origin: OriginId) {
-        self.ended.retain(|(ended, _)| *ended != origin);
+        self.ended_runs.retain(|(ended, _)| *ended != origin);
         if let Some(last) = &self.last_heartbeat {
-            self.ended.push_back((last.origin, last.number));
-            if self.ended.len() > RUNS_REMEMBERED {
-                self.ended.pop_front();
+            self.ended_runs.push_back((last.origin, last.number));
+            if self.ended_runs.len() > RUNS_REMEMBERED {
+                self.ended_runs.pop_front();
             }
         }
         self.cameras.clear();
@@ -390,8 +406,10 @@ impl FailureDetector {
     fn set_last(&mut self, now: BootInstant, path: &PathId, beat: &Heartbeat) {
         match &mut self.last_heartbeat {
             Some(last) if last.path == *path => {
-                (last.at, last.origin, last.number, last.applied_index) =
-                    (now, beat.origin, beat.number, beat.applied_index);
+                last.at = now;
+                last.origin = beat.origin;
+                last.number = beat.number;
+                last.applied_index = beat.applied_index;
                 last.other_paths.clear();
             }
             last => {

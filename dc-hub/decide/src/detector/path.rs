@@ -4,7 +4,7 @@ use super::DetectorTimers;
 use crate::evidence::CameraProbeResults;
 use crate::time::BootInstant;
 
-/// A report and its time of arrival.
+/// A host's report on which cameras answer, with the time at which it arrived at this voter.
 #[derive(Clone, Debug)]
 pub(crate) struct ReceivedProbeResults {
     pub(crate) received: BootInstant,
@@ -16,12 +16,13 @@ impl ReceivedProbeResults {
         Self { received: now, answers: answers.clone() }
     }
 
-    /// Whether it is recent enough to describe the present.
+    /// Whether the report is recent enough to describe the present.
     pub(crate) fn is_fresh(&self, now: BootInstant, timers: &DetectorTimers) -> bool {
         now.since(self.received) <= timers.answers_fresh
     }
 
-    /// Since when the path has been up, at the latest: transmission delay can only make this later.
+    /// Returns since when the path has been up, or `None` if no camera answers. Transmission delay can only make this time later than
+    /// the true one.
     pub(crate) fn up_since(&self) -> Option<BootInstant> {
         self.answers.path_up_for.map(|unbroken| self.observed_until() - unbroken)
     }
@@ -31,7 +32,8 @@ impl ReceivedProbeResults {
         self.received - self.answers.age
     }
 
-    /// This report, as if its host had also seen what the former host saw. `None` if they reach the cameras in different ways.
+    /// Returns this report as if its host had also seen what the host of `former` saw. Returns `None` if the path wasn't up in
+    /// `former`, or if only one of the hosts reaches the cameras through a gateway.
     pub(crate) fn continuing(&self, former: &Self) -> Option<Self> {
         let path_up_for = Some(self.observed_until().since(former.up_since()?));
         (self.answers.through_gateway == former.answers.through_gateway).then(|| Self {

@@ -6,7 +6,7 @@ use crate::heartbeat::{CameraState, FragmentPosition, Heartbeat};
 use crate::ids::CameraId;
 use crate::time::BootInstant;
 
-/// One camera of one run.
+/// How far one run of a recorder has got with recording one camera, according to its heartbeats.
 #[derive(Clone, Debug)]
 pub(super) struct CameraProgress {
     pub(super) camera: CameraId,
@@ -18,6 +18,7 @@ pub(super) struct CameraProgress {
 }
 
 impl CameraProgress {
+    /// Whether the camera is being recorded, and some of its footage is durable already.
     pub(super) fn is_recording(&self) -> bool {
         self.state == CameraState::Recording && self.durable.is_some()
     }
@@ -27,20 +28,21 @@ impl CameraProgress {
         self.state == CameraState::Idle
     }
 
-    /// Whether nothing new has become durable for longer than this although the camera should be recorded.
+    /// Whether nothing new has become durable for more than `longer_than` although the camera should be recorded.
     pub(super) fn is_stalled(&self, now: BootInstant, longer_than: Duration) -> bool {
         !self.is_idle() && now.since(self.last_progress) > longer_than
     }
 }
 
-/// Applies a heartbeat. Cameras usually come in the same order, so the lookup by position succeeds.
+/// Updates `cameras` from a heartbeat, and drops those that it no longer lists. Cameras usually come in the same order, so each is
+/// first looked up by its position.
 pub(super) fn update(cameras: &mut Vec<CameraProgress>, now: BootInstant, beat: &Heartbeat) {
-    for (at, reported) in beat.cameras.iter().enumerate() {
-        let place = match cameras.get(at) {
-            Some(known) if known.camera == reported.camera => Some(at),
+    for (position, reported) in beat.cameras.iter().enumerate() {
+        let index = match cameras.get(position) {
+            Some(known) if known.camera == reported.camera => Some(position),
             _ => cameras.iter().position(|known| known.camera == reported.camera),
         };
-        let Some(known) = place.map(|place| &mut cameras[place]) else {
+        let Some(known) = index.map(|index| &mut cameras[index]) else {
             cameras.push(CameraProgress {
                 camera: reported.camera.clone(),
                 keyframes: reported.keyframes,
@@ -53,8 +55,9 @@ pub(super) fn update(cameras: &mut Vec<CameraProgress>, now: BootInstant, beat: 
         if reported.state == CameraState::Idle || reported.durable > known.durable {
             known.last_progress = now;
         }
-        (known.state, known.durable, known.keyframes) =
-            (reported.state, reported.durable, reported.keyframes);
+        known.state = reported.state;
+        known.durable = reported.durable;
+        known.keyframes = reported.keyframes;
     }
     if cameras.len() > beat.cameras.len() {
         cameras.retain(|known| beat.cameras.iter().any(|reported| reported.camera == known.camera));

@@ -7,15 +7,15 @@ use serde::{Deserialize, Serialize};
 use super::{DetectorTimers, FailureDetector, ReceivedProbeResults};
 use crate::time::BootInstant;
 
-/// A voter that is late during a crowd waits up to so many times [`DetectorTimers::busy_wait_max`].
-const SWAMPED_WAITS_MAX: u32 = 5;
+/// A voter that is late while many sites come back at once waits for up to this multiple of [`DetectorTimers::busy_wait_max`].
+const OVERLOAD_WAITS_MAX: u32 = 5;
 
 /// The silence of a recorder, as observed by one voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedSilence {
     /// How long nothing was heard.
     pub silent_for: Duration,
-    /// How long it had to last to count.
+    /// How long the silence has to last before the recorder counts as failed.
     #[serde(rename = "needed")]
     pub required: Duration,
     #[serde(rename = "basis")]
@@ -48,22 +48,26 @@ pub enum SilenceEvidence {
 /// When this voter last had a reason of its own for not hearing a recorder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Busy {
-    /// Its threads were late with what sites and cameras send.
+    /// When this voter's threads were last late with what sites and cameras send.
     pub late_at: Option<BootInstant>,
-    /// Many sites were coming back at once.
+    /// When many sites were last coming back at once.
     pub crowd_at: Option<BootInstant>,
 }
 
 impl Busy {
-    /// From when a recorder that can connect since `open` has had its chance. It needs time in which this voter isn't busy.
+    /// Returns the time by which a recorder that has been able to connect since `open` has had its chance. The recorder needs time in
+    /// which this voter isn't busy.
     pub(crate) fn reconnected_by(self, open: BootInstant, timers: &DetectorTimers) -> BootInstant {
-        let calm = self.late_at.max(self.crowd_at).map_or(open, |busy| busy + timers.reopen_wait);
-        // While it is late and silent recorders keep turning out to be alive, it knows that it doesn't hear them all.
-        let swamped = self.late_at.min(self.crowd_at).map_or(open, |both| both + timers.reopen_wait);
-        calm.min(swamped.clamp(open + timers.busy_wait_max, open + timers.busy_wait_max * SWAMPED_WAITS_MAX))
+        let after_busy = self.late_at.max(self.crowd_at).map_or(open, |busy| busy + timers.reopen_wait);
+        // While this voter is late and silent recorders keep turning out to be alive, it knows that it doesn't hear them all.
+        let after_overload = self.late_at.min(self.crowd_at).map_or(open, |both| both + timers.reopen_wait);
+        let deadline = after_overload
+            .clamp(open + timers.busy_wait_max, open + timers.busy_wait_max * OVERLOAD_WAITS_MAX);
+        after_busy.min(deadline)
     }
 
-    /// Likewise for a recorder whose line has held since `silent`. Only in a crowd do such recorders lose their connections.
+    /// Returns the time by which this voter would have heard a running recorder whose line has stayed up since `silent`. Such a
+    /// recorder loses its connection only when many sites come back at once.
     pub(crate) fn heard_by(self, silent: BootInstant, timers: &DetectorTimers) -> BootInstant {
         match self.late_at.filter(|late| *late >= silent) {
             None => silent,
@@ -75,69 +79,82 @@ impl Busy {
     }
 }
 
-/// The silence observed now, and how long it must last.
+/// Returns the present silence and how long it must last, which is longer if this voter has been busy.
 pub(super) fn observe(
     detector: &FailureDetector,
     now: BootInstant,
     timers: &DetectorTimers,
 ) -> ObservedSilence {
-    let (quiet, since, busy) =
-        (observe_in_calm(detector, now, timers), detector.silent_since(), detector.excuses());
-    let excused_until = match quiet.evidence {
+    let observed = observe_ignoring_load(detector, now, timers);
+    let silent_since = detector.silent_since();
+    let busy = detector.effective_busy();
+    let excused_until = match observed.evidence {
         SilenceEvidence::PathUnbroken { .. } if detector.is_reconnecting(timers) => {
-            busy.reconnected_by(since, timers)
+            busy.reconnected_by(silent_since, timers)
         }
-        SilenceEvidence::PathUnbroken { .. } => busy.heard_by(since, timers),
+        SilenceEvidence::PathUnbroken { .. } => busy.heard_by(silent_since, timers),
         SilenceEvidence::PathReopened { open_for } => detector.reconnected_by(now, open_for, timers),
-        SilenceEvidence::SilenceOnly => busy.reconnected_by(since, timers),
+        SilenceEvidence::SilenceOnly => busy.reconnected_by(silent_since, timers),
     };
-    ObservedSilence { required: quiet.required.max(excused_until.since(since)), ..quiet }
+    ObservedSilence { required: observed.required.max(excused_until.since(silent_since)), ..observed }
 }
 
-fn observe_in_calm(detector: &FailureDetector, now: BootInstant, timers: &DetectorTimers) -> ObservedSilence {
+/// Returns the present silence and how long it must last, judging by the state of the network path alone.
+fn observe_ignoring_load(
+    detector: &FailureDetector,
+    now: BootInstant,
+    timers: &DetectorTimers,
+) -> ObservedSilence {
     let silent_for = detector.silent_for(now);
     let gap_p999 = detector.gaps.p999();
     let short = timers.short_silence_timeout(gap_p999);
-    let quiet = |required, evidence| ObservedSilence { silent_for, required, evidence };
-    let alone = quiet(timers.long_silence.max(short), SilenceEvidence::SilenceOnly);
+    let silence_requiring = |required, evidence| ObservedSilence { silent_for, required, evidence };
+    let silence_only = silence_requiring(timers.long_silence.max(short), SilenceEvidence::SilenceOnly);
 
-    let Some(view) = detector.path.as_ref().filter(|_| detector.answers(now, timers).is_some()) else {
-        return alone;
+    let Some(report) = detector.report.as_ref().filter(|_| detector.answers(now, timers).is_some()) else {
+        return silence_only;
     };
-    let Some(begun) = view.up_since() else { return alone };
-    let since = detector.silent_since();
-    let shows_unbroken = |view: &ReceivedProbeResults, counted_from: BootInstant| {
+    let Some(up_since) = report.up_since() else { return silence_only };
+    let silent_since = detector.silent_since();
+    let shows_unbroken = |report: &ReceivedProbeResults, counted_from: BootInstant| {
         let until = counted_from + timers.required_path_uptime(short);
-        let (path, through_gateway) = (&view.answers.path, view.answers.through_gateway);
+        let path = &report.answers.path;
+        let through_gateway = report.answers.through_gateway;
         // Answers through a gateway say nothing about a line on which this voter doesn't hear the gateway itself.
         let was_up_from = |from| {
-            view.was_up(from, until) && (!through_gateway || detector.gateways.was_heard(path, from, until))
+            report.was_up(from, until) && (!through_gateway || detector.gateways.was_heard(path, from, until))
         };
         let heartbeats_would_arrive =
             detector.arrived_over(path) && was_up_from(detector.without_heartbeat_since());
-        let proofs_would_arrive =
-            through_gateway && detector.gateways.carried_proofs(path, since) && was_up_from(since);
+        let proofs_would_arrive = through_gateway
+            && detector.gateways.carried_proofs(path, silent_since)
+            && was_up_from(silent_since);
         heartbeats_would_arrive || proofs_would_arrive
     };
     // Unless the new host has followed the former at once, the line may have been cut in between.
     let was_followed = |former: &&ReceivedProbeResults| {
-        former.answers.path == view.answers.path
-            && begun <= former.observed_until() + timers.short_silence_min
+        former.answers.path == report.answers.path
+            && up_since <= former.observed_until() + timers.short_silence_min
     };
-    let former = detector.former_path.as_ref().filter(was_followed);
-    if shows_unbroken(view, since) || former.is_some_and(|former| shows_unbroken(former, since)) {
-        return quiet(short, SilenceEvidence::PathUnbroken { gap_p999 });
+    let former = detector.former_report.as_ref().filter(was_followed);
+    if shows_unbroken(report, silent_since)
+        || former.is_some_and(|former| shows_unbroken(former, silent_since))
+    {
+        return silence_requiring(short, SilenceEvidence::PathUnbroken { gap_p999 });
     }
     // The hosts changed just as the silence began. A cut between their reports was too short to end a connection, but may have cost
     // heartbeats, so the timeout counts from the new host's first answer.
-    let joined = former.and_then(|former| view.continuing(former));
-    if joined.is_some_and(|joined| shows_unbroken(&joined, begun.max(since))) {
-        return quiet(begun.since(since) + short, SilenceEvidence::PathUnbroken { gap_p999 });
+    let joined = former.and_then(|former| report.continuing(former));
+    if joined.is_some_and(|joined| shows_unbroken(&joined, up_since.max(silent_since))) {
+        return silence_requiring(
+            up_since.since(silent_since) + short,
+            SilenceEvidence::PathUnbroken { gap_p999 },
+        );
     }
-    if begun > since {
+    if up_since > silent_since {
         // The silence before the path reopened, plus the time to reconnect.
-        let needed = timers.long_silence.max(short).max(begun.since(since) + timers.reopen_wait);
-        return quiet(needed, SilenceEvidence::PathReopened { open_for: now.since(begun) });
+        let needed = timers.long_silence.max(short).max(up_since.since(silent_since) + timers.reopen_wait);
+        return silence_requiring(needed, SilenceEvidence::PathReopened { open_for: now.since(up_since) });
     }
-    alone
+    silence_only
 }

@@ -8,18 +8,19 @@ pub struct DetectorTimers {
     pub heartbeat_interval: Duration,
     /// A recorder counts as running while its last heartbeat is younger than this.
     pub heartbeat_fresh: Duration,
-    /// Lower limit of the short timeout: an agent whose UDP is blocked falls back to TCP within this time.
+    /// The lower limit of the short timeout: an agent whose UDP is blocked falls back to TCP within this time.
     pub short_silence_min: Duration,
-    /// Upper limit of the short timeout, so that a recorder whose cameras answer is taken over within 10 s.
-    /// An unnecessary takeover does no harm, a missing one loses footage.
+    /// The upper limit of the short timeout, so that a recorder whose cameras answer is taken over within 10 s. An unnecessary
+    /// takeover does no harm, a missing one loses footage.
     pub short_silence_max: Duration,
+    /// The long timeout, which applies unless cameras have answered without interruption over the recorder's path.
     pub long_silence: Duration,
-    /// Time to reconnect after a path reopened: the longest wait between two attempts plus a handshake, and
+    /// The time that a recorder gets to reconnect after a path reopened: the longest wait between two attempts plus a handshake, and
     /// at least the idle timeout of a connection that survived the interruption.
     pub reopen_wait: Duration,
     /// The longest time for which a busy voter goes on waiting for a recorder to reconnect.
     pub busy_wait_max: Duration,
-    /// Shorter gaps between heartbeats are always recorded; longer ones only if the path was up meanwhile.
+    /// Gaps between heartbeats up to this length are always recorded; longer gaps only if the path was up meanwhile.
     pub plain_gap_max: Duration,
     /// Reports of hosts about cameras are ignored when they are older than this.
     pub answers_fresh: Duration,
@@ -53,13 +54,13 @@ impl Default for DetectorTimers {
 }
 
 impl DetectorTimers {
-    /// The short timeout for a recorder with this 99.9th percentile of gaps between heartbeats.
+    /// Returns the short timeout for a recorder whose gaps between heartbeats have the 99.9th percentile `gap_p999`.
     pub fn short_silence_timeout(&self, gap_p999: Duration) -> Duration {
         (3 * gap_p999).min(self.short_silence_max).max(self.short_silence_min)
     }
 
-    /// How long into the silence the path must be known to have been up. Otherwise a path that broke together
-    /// with the last heartbeat, but was noticed later, would count as up.
+    /// Returns how long into the silence the path must be known to have been up for the timeout `short` to apply. Otherwise a path
+    /// that broke together with the last heartbeat, but was noticed later, would count as up.
     pub fn required_path_uptime(&self, short: Duration) -> Duration {
         short / 2
     }

@@ -25,6 +25,7 @@ pub enum AbstainReason {
     Disk(Duration),
 }
 
+/// The thresholds at which a voter counts as unhealthy, and as recovered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoterHealthLimits {
     /// A longer delay of the event loop counts as a hang.
@@ -33,7 +34,7 @@ pub struct VoterHealthLimits {
     pub short_hang_max: Duration,
     /// A synced write that takes longer means that the disk is failing or overloaded.
     pub sync_time_max: Duration,
-    /// Time without further problems until the voter counts as healthy again.
+    /// The voter counts as healthy again after this time without further problems.
     pub recovery_time: Duration,
     /// Messages read this soon after a hang had been waiting in a buffer and say nothing about the present.
     pub drain_time: Duration,
@@ -64,18 +65,18 @@ impl VoterHealthTracker {
         Self { limits, last_problem: None, hung_at: None }
     }
 
-    /// Returns whether the event loop had hung: then everything that waits in buffers is stale.
-    pub fn handle(&mut self, now: BootInstant, vitals: NodeHealth) -> bool {
-        let hung = vitals.loop_lag > self.limits.loop_lag_max;
-        let unfit = if hung {
-            Some(AbstainReason::Lag(vitals.loop_lag))
-        } else if vitals.sync_time > self.limits.sync_time_max {
-            Some(AbstainReason::Disk(vitals.sync_time))
+    /// Records a measurement, and returns whether the event loop had hung. If so, everything that waits in buffers is stale.
+    pub fn handle(&mut self, now: BootInstant, health: NodeHealth) -> bool {
+        let hung = health.loop_lag > self.limits.loop_lag_max;
+        let reason = if hung {
+            Some(AbstainReason::Lag(health.loop_lag))
+        } else if health.sync_time > self.limits.sync_time_max {
+            Some(AbstainReason::Disk(health.sync_time))
         } else {
             None
         };
-        if let Some(unfit) = unfit {
-            self.last_problem = Some((now, unfit));
+        if let Some(reason) = reason {
+            self.last_problem = Some((now, reason));
         }
         if hung {
             self.hung_at = Some(now);
@@ -83,15 +84,15 @@ impl VoterHealthTracker {
         hung
     }
 
-    /// The event loop was called later than requested. Returns whether that counts as a hang.
+    /// Notes that the event loop ran `loop_lag` later than requested, and returns whether that counts as a hang.
     pub fn handle_loop_lag(&mut self, now: BootInstant, loop_lag: Duration) -> bool {
         self.handle(now, NodeHealth { loop_lag, sync_time: Duration::ZERO })
     }
 
-    /// Why this voter must abstain now, if so.
+    /// Returns why this voter must abstain now, or `None` if it may vote.
     pub fn abstain_reason(&self, now: BootInstant) -> Option<AbstainReason> {
-        let (since, unfit) = self.last_problem?;
-        (now.since(since) < self.limits.recovery_time).then_some(unfit)
+        let (since, reason) = self.last_problem?;
+        (now.since(since) < self.limits.recovery_time).then_some(reason)
     }
 
     /// Whether messages read now had been waiting while the event loop hung.

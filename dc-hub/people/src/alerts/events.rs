@@ -164,7 +164,7 @@ impl EventWatch {
         }
         let command = AlertCommand::Alarms(AlarmCommand::Raise(due.clone()));
         tokio::time::timeout(COMMIT_TIMEOUT, self.alerts.tell(command)).await.ok()?.ok()?;
-        self.alarms.told(&due, wire::clock::wall());
+        self.alarms.mark_logged(&due, wire::clock::wall());
         Some(())
     }
 

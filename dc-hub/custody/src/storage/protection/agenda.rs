@@ -16,9 +16,10 @@ pub(super) struct Place {
     name: String,
 }
 
-/// What a pass that has failed didn't lock. Those locks end before the ones that it has renewed.
+/// The objects that a failed pass didn't lock, because their requests failed or it stopped before them. The next pass takes them
+/// first, since their locks end before the ones that were renewed.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Arrears {
+pub(super) struct MissedLocks {
     missed: BTreeSet<String>,
     /// Where it gave up, since the store was gone.
     stopped_at: Option<Place>,
@@ -31,7 +32,7 @@ impl Place {
     }
 }
 
-impl Arrears {
+impl MissedLocks {
     /// The least comes first.
     pub(super) fn order(&self, place: Place) -> impl Ord + use<> {
         let was_reached = self.stopped_at.as_ref().is_some_and(|stop| place < *stop);
@@ -59,13 +60,13 @@ mod tests {
 
     #[test]
     fn the_oldest_come_first_unless_the_last_pass_has_renewed_them_and_not_others() {
-        let order = |arrears: &Arrears| {
+        let order = |arrears: &MissedLocks| {
             let mut all =
                 [place("packs/a", 4), place("packs/b", 2), place("index/a", 3), place("summaries/a", 1)];
             all.sort_by_key(|place| arrears.order(place.clone()));
             all.map(|place| place.written.0)
         };
-        let mut arrears = Arrears::default();
+        let mut arrears = MissedLocks::default();
         assert_eq!(order(&arrears), [1, 2, 3, 4]);
         arrears.note_missed("packs/b");
         assert_eq!(order(&arrears), [2, 1, 3, 4]);

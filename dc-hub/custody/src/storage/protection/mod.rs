@@ -30,9 +30,9 @@ use wire::{LedgerId, SiteId, UnixMicros};
 
 use super::passes::{PassNotes, is_older};
 use super::{RETRY_INTERVAL, Storage, check_generation};
-use agenda::Arrears;
+use agenda::MissedLocks;
 use care::{Pass, Rules};
-use tending::{Leftover, Tending};
+use tending::{Leftover, MaintenancePass};
 
 /// In the vault's folder.
 const FILE: &str = "store-locks";
@@ -60,7 +60,7 @@ struct Tended {
     #[serde(skip)]
     wasted: Duration,
     #[serde(skip)]
-    arrears: Arc<Arrears>,
+    arrears: Arc<MissedLocks>,
 }
 
 /// The last pass that has renewed all locks.
@@ -318,7 +318,7 @@ impl Job<'_> {
         scope: &Scope,
         present: &Present,
         before: &Tended,
-    ) -> Result<Tended, (StoreError, Arc<Arrears>)> {
+    ) -> Result<Tended, (StoreError, Arc<MissedLocks>)> {
         let not_begun = |error| (error, before.arrears.clone());
         self.store.check_marker().await.map_err(not_begun)?;
         check_generation(self.store, state).await.map_err(not_begun)?;
@@ -328,7 +328,7 @@ impl Job<'_> {
         let renewed = before.renewal(present).map(|last| last.began);
         let Present { now, lock, rules } = present;
         let pass = Pass { now: *now, lock: *lock, renews, renewed, may_remove };
-        let mut tending = Tending::new(self.store, pass, &before.arrears);
+        let mut tending = MaintenancePass::new(self.store, pass, &before.arrears);
         let outcome = match scope.as_ref().zip(rules.as_ref()) {
             Some((site, rules)) => tending.site(site, rules).await,
             None => tending.hub(state).await,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use store::{Followed, History, Listing, MARKER, PACKS, PROBES, Store, StoreError};
 use wire::{SiteId, UnixMicros};
 
-use super::agenda::{Arrears, Place};
+use super::agenda::{MissedLocks, Place};
 use super::care::{Care, Need, Needs, Pass, Rules};
 
 const AT_ONCE: usize = 16;
@@ -22,12 +22,14 @@ pub(super) struct Leftover {
     pub(super) until: Option<UnixMicros>,
 }
 
-pub(super) struct Tending<'a> {
+/// A running pass over the objects of a site, or of the hub itself. It sets and renews the object locks of those that are needed, and
+/// removes the versions of those that aren't.
+pub(super) struct MaintenancePass<'a> {
     store: &'a Store,
     pass: Pass,
     /// Of the pass before.
-    earlier: &'a Arrears,
-    arrears: Arrears,
+    earlier: &'a MissedLocks,
+    arrears: MissedLocks,
     gathered: Vec<(History, Option<Need>)>,
     leftover: Leftover,
     failure: Option<StoreError>,
@@ -40,8 +42,8 @@ impl Leftover {
     }
 }
 
-impl<'a> Tending<'a> {
-    pub(super) fn new(store: &'a Store, pass: Pass, earlier: &'a Arrears) -> Self {
+impl<'a> MaintenancePass<'a> {
+    pub(super) fn new(store: &'a Store, pass: Pass, earlier: &'a MissedLocks) -> Self {
         let (arrears, leftover) = Default::default();
         Self {
             store,
@@ -59,7 +61,7 @@ impl<'a> Tending<'a> {
     pub(super) fn finish(
         self,
         outcome: Result<(), StoreError>,
-    ) -> Result<Leftover, (StoreError, std::sync::Arc<Arrears>)> {
+    ) -> Result<Leftover, (StoreError, std::sync::Arc<MissedLocks>)> {
         self.failure.or(outcome.err()).map_or(Ok(self.leftover), |error| Err((error, self.arrears.into())))
     }
 

@@ -16,6 +16,8 @@ use crate::evidence::CameraProbeResults;
 use crate::ids::{HostId, NodeId, PathId, SiteId};
 
 impl ControlState {
+    /// Opens a round of votes on whether the recorder on `holder` is silent. Fails unless `holder` has the site's authority, or if a
+    /// round of this term is open already. A round of an earlier term is superseded.
     pub(super) fn open_round(
         &mut self,
         at: LogPosition,
@@ -38,34 +40,37 @@ impl ControlState {
         let mut events: Vec<ControlEvent> =
             close_round(name, site, RoundEndReason::Superseded).into_iter().collect();
         let round = VoteRound(at.index);
-        let (term, asked) = (at.term, holder.clone());
-        site.round = Some(OpenRound { round, term, holder: asked.clone(), silent: Default::default() });
+        site.round =
+            Some(OpenRound { round, term: at.term, holder: holder.clone(), silent: Default::default() });
         if site.authority == AuthorityState::Home {
             events.push(change_stage(name, site, AuthorityState::Suspect)?);
         }
         let answers = answers.cloned().map(Box::new);
-        events.push(ControlEvent::RoundOpened { site: name.clone(), round, holder: asked, answers });
+        events.push(ControlEvent::RoundOpened { site: name.clone(), round, holder: holder.clone(), answers });
         Ok(events)
     }
 
+    /// Records that `voter` hasn't heard the recorder for long enough to count it as failed.
     pub(super) fn vote_silent(
         &mut self,
         name: &SiteId,
         round: VoteRound,
         voter: NodeId,
-        quiet: ObservedSilence,
+        silence: ObservedSilence,
     ) -> Applied {
         self.check_node(voter)?;
         let any_round = self.rules.injects(Mutant::StaleRound);
         let site = self.active_site_mut(name)?;
         let open = site.round.as_mut().filter(|open| open.round == round || any_round);
         let open = open.ok_or(CommandRefusal::RoundNotOpen(round))?;
-        if open.silent.insert(voter, quiet).is_some() {
+        if open.silent.insert(voter, silence).is_some() {
             return Err(CommandRefusal::NoChange);
         }
         Ok(Vec::new())
     }
 
+    /// Closes the round, because `voter` has heard the recorder over `path`. One such vote is enough. It also ends a suspicion of the
+    /// site, disarms its standby and unfreezes the site.
     pub(super) fn vote_heard(
         &mut self,
         name: &SiteId,
@@ -79,8 +84,8 @@ impl ControlState {
         if ignored || site.round.as_ref().is_none_or(|open| open.round != round) {
             return Err(CommandRefusal::RoundNotOpen(round));
         }
-        let closed = RoundEndReason::Heard { by: voter, path: path.clone() };
-        let mut events: Vec<ControlEvent> = close_round(name, site, closed).into_iter().collect();
+        let end_reason = RoundEndReason::Heard { by: voter, path: path.clone() };
+        let mut events: Vec<ControlEvent> = close_round(name, site, end_reason).into_iter().collect();
         // In all other states the round was about the standby's recorder.
         if site.authority == AuthorityState::Suspect || site.is_armed() {
             events.push(change_stage(name, site, AuthorityState::Home)?);
@@ -89,6 +94,8 @@ impl ControlState {
         Ok(events)
     }
 
+    /// Acts on a round in which a majority heard nothing: a standby either takes over or is armed. Fails if the site's epoch isn't
+    /// the one that the verdict expects.
     pub(super) fn verdict(&mut self, at: LogPosition, verdict: &RoundVerdict) -> Applied {
         let name = &verdict.site;
         let site = self.active_site(name)?;
@@ -100,8 +107,8 @@ impl ControlState {
         }
     }
 
-    /// The result of the round. Fails unless it is open, belongs to this term, and a majority of the
-    /// configured voters heard nothing.
+    /// Returns the record of the round that `verdict` names. Fails unless that round is open, belongs to this term, and a majority of
+    /// the configured voters heard nothing.
     fn round_result(
         &self,
         at: LogPosition,
@@ -114,13 +121,13 @@ impl ControlState {
         if open.term != at.term && !any_round {
             return Err(CommandRefusal::StaleTerm { round: open.round, opened: open.term, now: at.term });
         }
-        let mut said = self.valid_voters(open);
+        let mut voters = self.valid_voters(open);
         if self.rules.injects(Mutant::ProposerCounts) {
-            said.insert(verdict.proposer);
+            voters.insert(verdict.proposer);
         }
-        let tallies = self.membership.count(&said);
-        let one_is_enough = self.rules.injects(Mutant::OneVoteIsEnough) && !said.is_empty();
-        if !self.membership.is_majority(&said) && !one_is_enough {
+        let tallies = self.membership.count(&voters);
+        let one_is_enough = self.rules.injects(Mutant::OneVoteIsEnough) && !voters.is_empty();
+        if !self.membership.is_majority(&voters) && !one_is_enough {
             return Err(CommandRefusal::NoMajority(tallies));
         }
         Ok(VoteRoundRecord {
@@ -133,12 +140,14 @@ impl ControlState {
         })
     }
 
-    /// The voters whose votes count now; nodes may have been removed since they voted.
+    /// Returns the voters whose votes count now. Nodes may have been removed since they voted.
     fn valid_voters(&self, open: &OpenRound) -> BTreeSet<NodeId> {
         let counts = |node: &NodeId| self.nodes.get(node).is_some_and(|node| !node.removed);
         open.voters().into_iter().filter(counts).collect()
     }
 
+    /// Gives authority to the host that has reported `answers`. Fails unless a camera of the site answers that host, and the host is
+    /// eligible to take over.
     fn recorder_lost(
         &mut self,
         at: LogPosition,
@@ -151,9 +160,9 @@ impl ControlState {
         }
         let host = &answers.host;
         self.eligible_to_take_over(name, host)?;
-        let ground =
+        let reason =
             AuthorityReason::RecorderSilent(VoteRoundRecord { answers: Some(answers.clone()), ..silence });
-        self.move_authority(at, name, host, ground)
+        self.move_authority(at, name, host, reason)
     }
 
     /// Arms a standby, or alerts an operator if none is available. Authority and epoch don't change, since

@@ -8,14 +8,15 @@ use std::time::Duration;
 use decide::CameraId;
 use recorder::recording::camera::RoomFor;
 
-use super::{HEARTBEAT_OVERDUE, TICK, Task};
+use super::{HEARTBEAT_OVERDUE, SiteTask, TICK};
 use crate::standby::{RecorderSigns, boot};
 
 /// A request for room that is repeated at every tick lasts this long.
 const LEASE: Duration = TICK.saturating_mul(3);
 
-impl Task {
-    /// Each heartbeat renews the site's request for room, so probes resume as soon as one is overdue.
+impl SiteTask {
+    /// Frees connections at the devices that turn the site's own recorder away. Each heartbeat renews the site's request for room, so
+    /// probes resume as soon as a heartbeat is overdue.
     pub(super) fn make_room_for_site(&mut self, signs: &RecorderSigns) {
         self.routes.handle_heartbeat(&signs.stalled);
         self.recorders.refused_at_site.clone_from(&signs.refused);
@@ -24,7 +25,8 @@ impl Task {
         self.ask_for_room(&signs.turned_away, asker, HEARTBEAT_OVERDUE);
     }
 
-    /// Other nodes leave a device's last connection to the standby.
+    /// Frees connections at the devices to which the standby on another node gets none, unless this host has authority. So other
+    /// nodes leave a device's last connection to the standby.
     pub(super) fn make_room_for_standby(&self, signs: &RecorderSigns) {
         let recent = signs.needed_elsewhere.as_ref().filter(|(at, _)| boot().since(*at) < TICK);
         if let Some((_, cameras)) = recent.filter(|_| self.runner.authority().is_none()) {
@@ -32,7 +34,8 @@ impl Task {
         }
     }
 
-    /// A recording asks for room on its own route, but the probe of another route or node may have the connection.
+    /// Frees connections at the devices that turn this host away, and publishes those cameras for other nodes. A recording asks for
+    /// room on its own route, but the probe of another route or node may have the connection.
     pub(super) fn make_room_for_recordings(&self) {
         let turned_away = [self.recorders.turned_away(), self.routes.turned_away()].concat();
         self.ask_for_room(&turned_away, RoomFor::Other, LEASE);
@@ -41,13 +44,14 @@ impl Task {
         }
     }
 
-    /// Follows whether the site's recorder is heard.
+    /// Adapts the use of the devices to whether the site's recorder `is_heard`. While this host has authority and the site's recorder
+    /// isn't back, it also tries to log in to the unrecorded cameras that answer no probe.
     pub(super) fn review_devices(&mut self, is_heard: bool) {
         if !is_heard {
             self.routes.handle_overdue_heartbeat();
         }
         // The connections that a dead recorder frees are needed by the standby.
-        if self.is_second_node && !is_heard {
+        if self.is_backup_prober && !is_heard {
             let scarce = self.routes.scarce_cameras();
             self.routes.devices_of(&scarce).for_each(|device| device.suspend_probe(LEASE));
         }
@@ -62,6 +66,7 @@ impl Task {
         });
     }
 
+    /// Has this host close its connections to the devices of `cameras` for the time `lease`, as far as they must give way to `asker`.
     fn ask_for_room(&self, cameras: &[CameraId], asker: RoomFor, lease: Duration) {
         self.routes.devices_of(cameras).for_each(|device| device.ask_for_room(asker, lease));
     }

@@ -7,7 +7,7 @@ use decide::control::{BitsPerSecond, ControlState, RecordingLoad, SiteRecord, Si
 use decide::standby::LineDemand;
 use recorder::recording::camera::LineState;
 
-use super::{RETRY_INTERVAL, Task};
+use super::{RETRY_INTERVAL, SiteTask};
 use crate::gateways::GatewayLink;
 use crate::standby::boot;
 use crate::standby::uplink_governor::{LineSample, UplinkGovernor};
@@ -15,13 +15,15 @@ use crate::standby::uplink_governor::{LineSample, UplinkGovernor};
 /// A heartbeat of the site's recorder shows for this long that the line works.
 const HEARD_WITHIN: Duration = Duration::from_millis(1_500);
 
-impl Task {
+impl SiteTask {
+    /// Updates the budget for the site's line, and switches the cameras to the streams that fit it.
     pub(super) async fn fit_line(&mut self, state: &ControlState, links: &[Arc<GatewayLink>]) {
         self.recorders.end_overlaps();
         self.review_line(state, links);
         self.switch_streams().await;
     }
 
+    /// Gives the governor a sample of how the line is doing, and tells the recorders the line's state.
     fn review_line(&mut self, state: &ControlState, links: &[Arc<GatewayLink>]) {
         let Some(site) = state.site(&self.site) else { return };
         let stated = state.fleet().uplink(&self.site).unwrap_or_else(&*self.shared.options.configured_uplink);
@@ -30,7 +32,8 @@ impl Task {
         let deliveries = self.recorders.deliveries();
         // On a full line all probes may fail while frames still arrive.
         let video = deliveries.values().map(|delivery| delivery.video).sum();
-        let is_down = std::mem::replace(&mut self.delivered_video, video) == video
+        let video_before = std::mem::replace(&mut self.delivered_video, video);
+        let is_down = video_before == video
             && self.routes.answering().is_empty()
             && self.last_heartbeat.is_none_or(|heard| now.since(heard) > HEARD_WITHIN)
             && !links.iter().any(|link| link.is_heard());
@@ -68,6 +71,7 @@ impl Task {
         });
     }
 
+    /// Changes the stream of each camera for which the runner has selected another under the present budget.
     async fn switch_streams(&mut self) {
         let Some(accepted) = &self.accepted else { return };
         let budget_bps = self.governor.budget_bps();
@@ -75,20 +79,21 @@ impl Task {
             tracing::info!(%camera, ?stream, budget_bps, "standby changes the camera's stream to fit the site's line");
             if let Err(error) = self.recorders.switch(accepted, &camera, stream).await {
                 tracing::error!(%camera, %error, "standby can't record");
-                self.failed.insert(camera, boot() + RETRY_INTERVAL);
+                self.retry_at.insert(camera, boot() + RETRY_INTERVAL);
             }
         }
     }
 
-    /// The load that the standby may add at present.
+    /// Returns the load that the standby may add at present: the planned one, with the governor's rate if it has found one.
     pub(super) fn budget(&self, site: &SiteRecord) -> RecordingLoad {
         let planned = site.spec.standby_budget();
         RecordingLoad { rate: self.governor.budget_bps().map_or(planned.rate, BitsPerSecond), ..planned }
     }
 }
 
-/// The highest budget to try. A dead recorder can't report that its line has recovered, so a measured rate may be exceeded until every
-/// camera has a stream. The `stated` rate is never exceeded, nor is a reservation that the host had no room to raise.
+/// Returns the highest budget that the governor may try. A dead recorder can't report that its line has recovered, so a measured rate
+/// may be exceeded until every camera has a stream. The `stated` rate is never exceeded, nor is a reservation that the host had no
+/// room to raise.
 fn ceiling_bps(demand: &LineDemand, site: &SiteRecord, stated: BitsPerSecond) -> u64 {
     if demand.planned_bps < site.spec.standby_budget().rate.0 {
         return demand.planned_bps;

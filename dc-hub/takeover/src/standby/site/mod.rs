@@ -33,12 +33,12 @@ const TICK: Duration = Duration::from_millis(500);
 const CALM_REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 /// How often a silent recorder's cameras are checked for an answer that begins the head start.
 const HEAD_START_POLL: Duration = Duration::from_millis(20);
-/// After this silence all cameras are asked, so that their answers are there when a head start may begin.
+/// After this time without a heartbeat all cameras are probed, so that their answers are there when a head start may begin.
 const HEARTBEAT_OVERDUE: Duration = Duration::from_millis(600);
 /// A camera that could not be started is tried again after this time.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Runs until this host doesn't have to watch the site any more, or until `cancel`.
+/// Runs the standby of one site, until this host doesn't have to watch the site any more, or until `cancel`.
 pub(super) async fn run(
     shared: Arc<Shared>,
     site: SiteId,
@@ -49,7 +49,7 @@ pub(super) async fn run(
     let options = shared.options.clone();
     let mut ticks = tokio::time::interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut task = Task {
+    let mut task = SiteTask {
         runner: standby::StandbyRunner::new(site.clone(), options.host.clone(), options.runner.clone()),
         routes: SiteRoutes::new(options.clone(), site.clone()),
         modules: SiteModuleRuns::new(options.modules.clone(), site.clone()),
@@ -59,14 +59,14 @@ pub(super) async fn run(
         site,
         accepted: None,
         known_epoch: Epoch::default(),
-        failed: BTreeMap::new(),
+        retry_at: BTreeMap::new(),
         governor: UplinkGovernor::default(),
         delivered_video: Duration::ZERO,
         stalled: Vec::new(),
         last_heartbeat: None,
         is_closed: false,
         is_at_rest: false,
-        is_second_node: false,
+        is_backup_prober: false,
         changed_at: boot(),
         reviewed_at: BootInstant(0),
         disturbances: DisturbanceWatch::default(),
@@ -80,7 +80,7 @@ pub(super) async fn run(
         task.follow_load();
         task.review_head_start();
         task.follow_modules();
-        let step = task.set_pace().min(task.next_step()).min(task.modules.next_step());
+        let step = task.set_probe_pace().min(task.next_step()).min(task.modules.next_step());
         tokio::select! {
             () = news.notified() => {
                 task.changed_at = boot();
@@ -116,7 +116,8 @@ pub(super) async fn run(
     task.recorders.close().await;
 }
 
-struct Task {
+/// The state of one site's standby on this host. Its `runner` decides what to record, and the task carries that out.
+struct SiteTask {
     shared: Arc<Shared>,
     site: SiteId,
     runner: standby::StandbyRunner,
@@ -124,31 +125,35 @@ struct Task {
     recorders: Recorders,
     cards: SiteCards,
     modules: SiteModuleRuns,
-    /// With each camera on its chosen route.
+    /// The site's configuration for its standby, with each camera on its chosen route.
     accepted: Option<Arc<StandbyConfig>>,
     /// The highest epoch that this host knows of.
     known_epoch: Epoch,
-    /// Cameras that could not be begun, and when to try again.
-    failed: BTreeMap<CameraId, BootInstant>,
+    /// The cameras whose recording could not be started, each with the time of the next attempt.
+    retry_at: BTreeMap<CameraId, BootInstant>,
     governor: UplinkGovernor,
     /// How much video the open streams had delivered at the last review.
     delivered_video: Duration,
     /// The cameras of which the site's recorder reports nothing new.
     stalled: Vec<CameraId>,
+    /// When the last heartbeat of the site's own recorder arrived.
     last_heartbeat: Option<BootInstant>,
-    /// A connection of the recorder was closed since then.
+    /// A connection of the site's recorder was closed since its last heartbeat.
     is_closed: bool,
     /// The control log asks for no recording, and has no doubt about the recorder.
     is_at_rest: bool,
     /// This host only probes the cameras, in case the standby's host fails too.
-    is_second_node: bool,
-    /// When the site was last not calm, or something about its cameras changed.
+    is_backup_prober: bool,
+    /// When the site was last not calm, or something about its cameras changed. A site is calm while it is at rest and its recorder
+    /// is heard.
     changed_at: BootInstant,
+    /// When the site's routes and protection were last reviewed.
     reviewed_at: BootInstant,
     disturbances: DisturbanceWatch,
 }
 
-impl Task {
+impl SiteTask {
+    /// Does the periodic work: sends the probes' results, and reviews routes, line and protection if that is due.
     async fn tick(&mut self, state: &ControlState) {
         let mut links = self.shared.options.gateways.of_site(&self.site);
         links.retain(|link| state.gateway_revocation(&link.certificate).is_none());
@@ -186,15 +191,15 @@ impl Task {
                 && site.drill.is_none()
                 && site.assisted.is_empty()
         });
-        self.is_second_node = state.backup_prober(&self.site) == Some(&self.shared.options.host);
-        for act in self.runner.handle_state(state) {
-            match act {
-                StandbyAction::Authority(epoch) => self.authority(epoch),
+        self.is_backup_prober = state.backup_prober(&self.site) == Some(&self.shared.options.host);
+        for action in self.runner.handle_state(state) {
+            match action {
+                StandbyAction::Authority(epoch) => self.handle_authority_change(epoch),
                 StandbyAction::Stop { camera, hand_over } => {
                     tracing::info!(%camera, hand_over, "standby stopped recording");
-                    let ending = if hand_over { StopReason::HandOver } else { StopReason::Stopped };
-                    self.recorders.end(&camera, ending);
-                    self.failed.remove(&camera);
+                    let reason = if hand_over { StopReason::HandOver } else { StopReason::Stopped };
+                    self.recorders.end(&camera, reason);
+                    self.retry_at.remove(&camera);
                 }
                 _ => {} // the others don't follow from the log alone
             }
@@ -202,6 +207,7 @@ impl Task {
         self.end_idle_run();
     }
 
+    /// Acts on what this node has heard of the site's own recorder and from other nodes. That may begin or drop a head start.
     fn handle_signs(&mut self, signs: RecorderSigns) {
         self.follow_load();
         self.make_room_for_standby(&signs);
@@ -231,14 +237,16 @@ impl Task {
         self.follow_head_start(action);
     }
 
+    /// Tells the runner when this host was last behind with its work, which can delay heartbeats.
     fn follow_load(&mut self) {
         if let Some(behind_at) = self.shared.options.load.behind_at() {
             self.runner.handle_lateness(behind_at);
         }
     }
 
-    /// Returns the time until it has to be called again.
-    fn set_pace(&mut self) -> Duration {
+    /// Tells the routes whether the site is calm, which sets how often they probe its cameras. Returns the time until it has to be
+    /// called again.
+    fn set_probe_pace(&mut self) -> Duration {
         let now = boot();
         let overdue =
             self.last_heartbeat.map(|heard| heard + HEARTBEAT_OVERDUE).filter(|overdue| now < *overdue);
@@ -252,8 +260,8 @@ impl Task {
         due.map_or(TICK, |due| due.since(now))
     }
 
-    /// Asks the second node for the streams whose login is known to work. While the recorder may still run, neither the line
-    /// nor the cameras are known to have room for that.
+    /// Asks the backup prober to keep a head start too, of the streams whose login is known to work. It asks only once the recorder's
+    /// connection was closed: while the recorder may still run, neither the line nor the cameras are known to have room for that.
     fn ask_for_spare_head_start(&self) {
         let mut streams: AheadStreams = self.runner.spare_streams();
         streams.retain(|camera, stream| {
@@ -264,6 +272,7 @@ impl Task {
         }
     }
 
+    /// Lets the runner begin or drop the head start, if that decision is due.
     fn review_head_start(&mut self) {
         let now = boot();
         if self.runner.head_start_due().is_none_or(|due| due > now) {
@@ -285,6 +294,7 @@ impl Task {
         self.follow_head_start(action);
     }
 
+    /// Carries out `action` if it begins or drops the head start.
     fn follow_head_start(&mut self, action: Option<StandbyAction>) {
         match (action, &self.accepted) {
             (Some(StandbyAction::BeginHeadStart(cameras)), Some(accepted)) => {
@@ -299,7 +309,8 @@ impl Task {
         }
     }
 
-    fn authority(&mut self, epoch: Option<Epoch>) {
+    /// Reconfigures the recorders after this host has got authority under `epoch`, or has lost it if that is `None`.
+    fn handle_authority_change(&mut self, epoch: Option<Epoch>) {
         match epoch {
             Some(epoch) => {
                 tracing::info!(site = %self.site, %epoch, "standby has taken over from the site's recorder");
@@ -318,7 +329,7 @@ impl Task {
         }
     }
 
-    /// Ends the run if it has neither authority nor cameras.
+    /// Ends the run of this host's recorder if it has neither authority nor cameras.
     fn end_idle_run(&mut self) {
         if self.runner.authority().is_none() && !self.recorders.is_recording() {
             self.recorders.end_run();
@@ -332,11 +343,13 @@ impl Task {
                 self.recorders.end(&camera, StopReason::Stopped);
                 self.runner.handle_ended(&camera);
             }
-            (self.accepted, self.changed_at) = (Some(Arc::new(config)), boot());
+            self.accepted = Some(Arc::new(config));
+            self.changed_at = boot();
             self.configure_recorders();
         }
     }
 
+    /// Passes the state of the takeover on to the part that reads the cameras' memory cards.
     fn follow_cards(&mut self) {
         self.cards.update(Takeover {
             config: self.accepted.as_ref(),
@@ -346,10 +359,10 @@ impl Task {
         });
     }
 
+    /// Updates the modules that analyse the recorded cameras, and passes any change on to the recorders.
     fn follow_modules(&mut self) {
-        let (Some(accepted), has_authority) = (&self.accepted, self.runner.authority().is_some()) else {
-            return;
-        };
+        let Some(accepted) = &self.accepted else { return };
+        let has_authority = self.runner.authority().is_some();
         if let Some(analyses) =
             self.modules.update(accepted, self.recorders.recorded_cameras(), has_authority)
         {
@@ -360,12 +373,12 @@ impl Task {
     /// Carries out all actions that are due.
     async fn run_actions(&mut self) {
         let now = boot();
-        let again: Vec<_> = self.failed.extract_if(.., |_, at| *at <= now).collect();
-        for (camera, _) in again {
+        let due_retries: Vec<_> = self.retry_at.extract_if(.., |_, at| *at <= now).collect();
+        for (camera, _) in due_retries {
             self.runner.handle_ended(&camera);
         }
-        while let Some(act) = self.runner.next(boot(), self.routes.answering()) {
-            match (act, self.accepted.clone()) {
+        while let Some(action) = self.runner.next(boot(), self.routes.answering()) {
+            match (action, self.accepted.clone()) {
                 (StandbyAction::Prepare(camera), Some(accepted)) if accepted.tier != Tier::Cold => {
                     self.recorders.prepare(&accepted, &camera)
                 }
@@ -377,6 +390,7 @@ impl Task {
         }
     }
 
+    /// Starts to record a camera, and schedules another attempt if that fails.
     async fn record(&mut self, accepted: Option<Arc<StandbyConfig>>, camera: CameraId, stream: StreamRole) {
         let begun = match &accepted {
             Some(accepted) => self.recorders.record(accepted, &camera, stream).await,
@@ -386,22 +400,23 @@ impl Task {
             Ok(()) => tracing::info!(%camera, ?stream, "standby is recording"),
             Err(error) => {
                 tracing::error!(%camera, %error, "standby can't record");
-                self.failed.insert(camera, boot() + RETRY_INTERVAL);
+                self.retry_at.insert(camera, boot() + RETRY_INTERVAL);
             }
         }
     }
 
-    /// Time until the next action may be due.
+    /// Returns the time until the next action may be due, which is at most [`TICK`].
     fn next_step(&self) -> Duration {
         let now = boot();
         let paced = self.runner.poll_timeout().filter(|at| *at > now);
         let head_start =
             self.runner.head_start_due().map(|due| if due > now { due } else { now + HEAD_START_POLL });
-        let next = self.failed.values().copied().chain(paced).chain(head_start).min();
+        let next = self.retry_at.values().copied().chain(paced).chain(head_start).min();
         next.map_or(TICK, |at| at.since(now).min(TICK))
     }
 
-    /// Says how the cameras are protected, and sends a heartbeat.
+    /// Publishes how the cameras are protected, sends the heartbeat of this host's recorder, and starts the trial connections that
+    /// are due.
     fn report(&mut self, state: &ControlState) {
         if self.runner.authority().is_some()
             && let Some(accepted) = self.accepted.clone()
@@ -409,7 +424,7 @@ impl Task {
             self.recorders.server(&accepted);
         }
         let Some(site) = state.site(&self.site) else { return };
-        // No trials while cameras may be needed, nor on hosts that only probe.
+        // No trial connections are made while cameras may be needed, nor on hosts that only probe.
         if site.authority == AuthorityState::Home
             && site.placement.as_ref() == Some(&self.shared.options.host)
             && !self.shared.options.load.is_late()
@@ -439,8 +454,8 @@ impl Task {
             }
             report_or_drop(&self.shared.beats, (self.site.clone(), beat));
         }
-        if let Some(desk) = self.shared.sites.lock().get_mut(&self.site) {
-            desk.protection = protection;
+        if let Some(handle) = self.shared.sites.lock().get_mut(&self.site) {
+            handle.protection = protection;
         }
     }
 }
