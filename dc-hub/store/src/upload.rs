@@ -5,10 +5,10 @@ use std::fs::File;
 use std::io::Read;
 use std::time::Duration;
 
-use archive::disk_calls::{at_length, is_silence};
 use archive::transient::is_transient;
 use archive::{ArchiveChange, ArchiveError, LedgerUpdate, Pack, StoredSegment, VaultArchive};
 use futures::{StreamExt, stream};
+use service::disk_calls::{at_length, is_silence};
 use service::failpoint;
 use wire::{LedgerId, RangeSet, SiteId};
 

@@ -6,8 +6,8 @@
 
 use std::path::{Path, PathBuf};
 
-use archive::disk_calls::{self, DiskFile};
 use archive::{ArchiveChange, ArchiveError};
+use service::disk_calls::{self, DiskFile};
 use service::failpoint;
 use tokio::sync::OwnedMutexGuard;
 use wire::entry::{Entry, part_count};

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use wire::proto::Segment;
 
-use crate::disk_calls::{DiskFile, Wait};
 use crate::footage_files::EncryptedSegment;
+use service::disk_calls::{DiskFile, Wait};
 
 /// Bytes read at a time.
 const PIECE: usize = 256 << 10;

@@ -8,7 +8,6 @@
 //! | [`live`], [`unfinished`] | segments that are being recorded |
 //! | [`TombstoneDestination`] | the ledgers that record deletions and losses |
 //! | [`EventSearch`] | finds typed events through their index |
-//! | [`disk_calls`] | calls to a disk that may hang |
 //! | [`disk_recovery`] | restarts a daemon when a failed disk works again |
 //! | [`settings`] | the configuration of all this |
 //!
@@ -17,7 +16,6 @@
 
 pub mod compare;
 pub mod decrypt;
-pub mod disk_calls;
 pub mod disk_recovery;
 mod events;
 pub mod footage_files;

@@ -259,7 +259,7 @@ fn check_reach(module: &Module, path: &str, private: &[PathBuf], check: &mut Val
 
 /// Without links and `..`, as far as the path exists and its disk answers.
 fn resolve(path: &Path) -> PathBuf {
-    archive::disk_calls::briefly(path, |path| Ok(follow_links(path))).unwrap_or_else(|_| path.to_owned())
+    service::disk_calls::briefly(path, |path| Ok(follow_links(path))).unwrap_or_else(|_| path.to_owned())
 }
 
 fn follow_links(path: &Path) -> PathBuf {

@@ -102,7 +102,7 @@ impl Erasure {
             for file in layout::list_files(&disk.dir().join("incoming"))? {
                 let since = self.incoming.get(&file).copied().unwrap_or(now);
                 if now.duration_since(since) < INCOMING_FOR
-                    || archive::disk_calls::remove_file(&file).is_err()
+                    || service::disk_calls::remove_file(&file).is_err()
                 {
                     present.insert(file, since);
                 }

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use wire::{LedgerId, SiteId};
 
 use super::plan::CameraKey;
-use archive::disk_calls;
 use archive::{Result, layout};
+use service::disk_calls;
 
 /// Folders per step, with up to a thousand files each.
 const FOLDERS: usize = 5;

@@ -20,8 +20,8 @@ use super::events::{DeletedWhere, ExpiryContext, micros};
 use super::hidden_events::recorded;
 use super::plan::{CameraKey, DeletionRules};
 use super::{Now, RetentionSettings, TombstoneDestination, record_as_lost};
-use archive::disk_calls;
 use archive::{Archive, ArchiveError, PrunedContent, PrunedSpan, Result, layout};
+use service::disk_calls;
 
 /// Of each kind, while the holds are locked.
 const FILES_PER_STEP: usize = 64;

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use archive::disk_calls::{self, DiskFile};
 use archive::footage_files::SegmentEncoder;
 use archive::{Archive, SegmentEntry};
 use bytes::BytesMut;
+use service::disk_calls::{self, DiskFile};
 use tokio::task::spawn_blocking;
 use wire::entry::part_lengths;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode};

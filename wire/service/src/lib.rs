@@ -12,6 +12,7 @@
 //! | [`workers`] | the services that run in the background, and their state |
 //! | [`certificates`] | warnings before certificates expire |
 //! | [`metrics`] | metrics for Prometheus |
+//! | [`disk_calls`] | calls to a disk that may hang |
 //! | [`private_file`] | replaces a file atomically, readable only by this user |
 //! | [`secret_memory`] | keeps keys out of swap space and core dumps |
 //! | [`recent_log`] | the last lines of the log, for a support desk |
@@ -29,6 +30,7 @@ pub mod cli;
 pub mod clock;
 pub mod compat;
 pub mod config;
+pub mod disk_calls;
 pub mod exit;
 pub mod failpoint;
 mod log_filter;

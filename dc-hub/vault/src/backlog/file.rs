@@ -6,9 +6,9 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
-use archive::disk_calls::{self, DiskFile, on_disk};
 use archive::{ArchiveError, LedgerRecord, SpaceReservation};
 use bytes::Bytes;
+use service::disk_calls::{self, DiskFile, on_disk};
 use wire::entry::{Entry, part_count, part_lengths};
 use wire::{LedgerId, SegmentNumber, Seq, SiteId};
 

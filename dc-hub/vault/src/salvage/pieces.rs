@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use archive::ArchiveError;
-use archive::disk_calls::{self, DiskFile};
 use media::read::SegmentAssembler;
+use service::disk_calls::{self, DiskFile};
 use wire::{LedgerId, SegmentNumber, proto};
 
 use super::header::header;

@@ -14,10 +14,10 @@ use serde::Serialize;
 use wire::footage_key::HubSecret;
 use wire::{SiteId, UnixMicros};
 
-use crate::disk_calls::DiskFile;
 use crate::footage_files::{EncryptedSegment, FootageKeys};
 use selection::Recording;
 pub use selection::Selection;
+use service::disk_calls::DiskFile;
 
 /// How copies are named below their folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

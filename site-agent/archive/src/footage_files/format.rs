@@ -4,7 +4,7 @@ use std::io;
 
 use wire::footage_key::{FileKey, KeyId, RECORD_SEAL_BYTES, RecordSeal, SEALED_KEY_BYTES, SiteHash};
 
-use crate::disk_calls::DiskFile;
+use service::disk_calls::DiskFile;
 
 const MAGIC: &[u8; 8] = b"HFCRYPT1";
 pub(crate) const HEAD_BYTES: usize = MAGIC.len() + 16 + SEALED_KEY_BYTES + 16 + 4;

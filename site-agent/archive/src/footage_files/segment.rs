@@ -12,7 +12,7 @@ use wire::proto::{FragmentBox, Locked};
 use wire::{LedgerId, SegmentNumber};
 
 use super::format::{FRONT_BYTES, HEAD_BYTES, Head, Record, damaged};
-use crate::disk_calls::DiskFile;
+use service::disk_calls::DiskFile;
 
 /// Turns the parts of one segment, in order, into the bytes of its file. The default leaves them as they are.
 #[derive(Clone, Default)]

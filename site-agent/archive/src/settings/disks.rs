@@ -9,9 +9,9 @@ use service::config::check::Validator;
 use service::config::values::{Flag, Text};
 use service::startup::check_writable;
 
-use crate::disk_calls::{self, briefly, is_silence};
 use crate::store::disks::probe::why_not_writable;
 use crate::store::disks::{DISKS_MAX, DiskConfig};
+use service::disk_calls::{self, briefly, is_silence};
 
 #[derive(Deserialize, Default)]
 #[serde(expecting = "a section, [[archive.disk]]", default)]

@@ -165,7 +165,7 @@ pub(super) fn move_to_discarded(dir: &Path, file: &Path) -> Result<()> {
     let flat = file.strip_prefix(dir).unwrap_or(file).to_string_lossy().replace('/', "_");
     let target = folder.join(flat);
     tracing::warn!(file = %file.display(), to = %target.display(), "moved a damaged file to `discarded/`");
-    match crate::disk_calls::rename(file, &target) {
+    match service::disk_calls::rename(file, &target) {
         Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
             Err(ArchiveError::Io { what: "move aside", path: target, source })
         }

@@ -23,7 +23,7 @@ use super::index::FileDisposal;
 use super::records::LedgerSender;
 use super::transient::retry_transient;
 use super::{Archive, ArchiveError, ArchiveEvent, ArchiveReader, Result, SegmentEntry, layout};
-use crate::disk_calls;
+use service::disk_calls;
 
 /// The longest time that one entry about deletions covers. Queries rely on this ([`super::query`]).
 pub const TOMBSTONE_SPAN_MAX: std::time::Duration = std::time::Duration::from_secs(3600);

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, SiteId};
 
-use crate::disk_calls;
 use crate::store::change::ArchiveChange;
 use crate::store::change_group::ChangeGroup;
 use crate::store::disks::{ArchiveOwner, Disk};
@@ -17,6 +16,7 @@ use crate::store::eviction::Eviction;
 use crate::store::moved_segments::delete_open_if_moved;
 use crate::store::recover::{RecoveredFile, salvage_or_discard};
 use crate::store::{Archive, ArchiveError, ArchiveReader, LedgerRecord, Result, layout, random_origin_id};
+use service::disk_calls;
 
 /// Segments per change.
 const STEP: usize = 1024;

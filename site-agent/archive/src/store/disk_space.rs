@@ -18,7 +18,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use super::ballast::Ballast;
 use super::file_system::{FileSystem, Inodes, RecentAnswer};
 use super::refusals::Refusals;
-use crate::disk_calls::{DiskCalls, Wait, at_length, briefly, is_silence, on_disk};
+use service::disk_calls::{DiskCalls, Wait, at_length, briefly, is_silence, on_disk};
 
 const MIB: u64 = 1 << 20;
 /// If no space could be freed, this is the wait until the next attempt.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::disk_calls::is_silence;
+use service::disk_calls::is_silence;
 
 /// How long an answer is used again, if it leaves ample room.
 const TRUSTED_FOR: Duration = Duration::from_millis(250);

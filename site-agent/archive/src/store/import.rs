@@ -19,8 +19,8 @@ use super::pruning::NextEntries;
 use super::records::LedgerRecord;
 use super::{Archive, ArchiveError, Result};
 use crate::compare::{FileCheckResult, check};
-use crate::disk_calls::DiskFile;
 use crate::footage_files::SegmentEncoder;
+use service::disk_calls::DiskFile;
 
 /// Entries per change.
 const ENTRIES: u64 = 512;
@@ -183,7 +183,7 @@ fn copy_encrypted(
 /// On the same disk a hard link is enough, since files of closed segments are never modified.
 pub(super) fn link_or_copy(from: &Path, to: &Path) -> std::io::Result<()> {
     let from = from.to_owned();
-    crate::disk_calls::at_length(to, move |to| match fs::hard_link(&from, to) {
+    service::disk_calls::at_length(to, move |to| match fs::hard_link(&from, to) {
         Ok(()) => Ok(()),
         Err(_) => fs::copy(&from, to).map(drop),
     })

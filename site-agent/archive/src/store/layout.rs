@@ -21,7 +21,7 @@ use wire::{LedgerId, SegmentNumber, SiteId};
 
 use super::transient::retry_transient;
 use super::{ArchiveError, Result, read_counts};
-use crate::disk_calls::{self, is_silence, on_disk};
+use service::disk_calls::{self, is_silence, on_disk};
 
 const SEGMENTS_PER_FOLDER: u64 = 1000;
 

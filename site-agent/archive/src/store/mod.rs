@@ -287,7 +287,7 @@ impl Archive {
         places: &[disks::DiskConfig],
         may_delete: &EmergencyDeletionFilter<'_>,
     ) -> Result<Self> {
-        let _guards: Vec<_> = places.iter().map(|place| crate::disk_calls::guard(&place.dir)).collect();
+        let _guards: Vec<_> = places.iter().map(|place| service::disk_calls::guard(&place.dir)).collect();
         layout::create_folders(dir)?;
         let lock = layout::lock(dir)?;
         layout::clear_leftovers(dir)?;

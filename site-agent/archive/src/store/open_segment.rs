@@ -16,9 +16,9 @@ use wire::{LedgerId, SegmentNumber};
 use super::disks::Disk;
 use super::error::means_no_space;
 use super::{ArchiveError, Inner, Result, layout};
-use crate::disk_calls::{self, DiskFile, Wait, is_silence};
 use crate::footage_files::format::Record;
 use crate::footage_files::{PartHashes, SegmentEncoder};
+use service::disk_calls::{self, DiskFile, Wait, is_silence};
 
 /// A longer segment doesn't stay in memory. If its disk fails, it is recovered when that is back.
 const KEPT_BYTES_MAX: u64 = 64 << 20;

@@ -15,7 +15,7 @@ use super::disk_number::FIRST;
 use super::disks::Disk;
 use super::{ArchiveError, Inner, Result, layout};
 use crate::compare::{FileCheckResult, check, forget_file};
-use crate::disk_calls::{self, DiskFile};
+use service::disk_calls::{self, DiskFile};
 
 pub(super) struct Placement {
     disk: Arc<Disk>,

@@ -16,7 +16,7 @@ use super::disks::Disk;
 use super::recover::{RecoveredFile, salvage_or_discard};
 use super::{Archive, ArchiveError, Result, layout};
 use crate::compare::{FileCheckResult, check};
-use crate::disk_calls;
+use service::disk_calls;
 
 impl Archive {
     /// The file for an entry without footage, if one of the disks has a matching file at the expected path.

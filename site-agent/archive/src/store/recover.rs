@@ -16,8 +16,8 @@ use super::disks::{Disk, FIRST};
 use super::moved_segments::{delete_if_moved, delete_open_if_moved};
 use super::transient::{is_transient, retry_transient};
 use super::{Archive, ArchiveError, Result, layout};
-use crate::disk_calls::{self, at_length, is_silence, on_disk};
 use crate::footage_files::rebuild_entry;
+use service::disk_calls::{self, at_length, is_silence, on_disk};
 
 /// A file with complete fragments but without an entry.
 #[derive(Debug)]

@@ -17,7 +17,7 @@ use super::import::link_or_copy;
 use super::recover::{RecoveredFile, salvage_or_discard};
 use super::{ArchiveError, ArchiveReader, Result, StoredEntry, VaultArchive, layout, random_origin_id};
 use crate::compare::{FileCheckResult, check};
-use crate::disk_calls;
+use service::disk_calls;
 
 impl ArchiveReader {
     /// A site's files, folder by folder. The newest come first, since they show why the site is gone.

@@ -8,8 +8,8 @@ use wire::proto::FragmentBox;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 use super::{Result, layout};
-use crate::disk_calls::{self, DiskFile};
 use crate::footage_files::EncryptedSegment;
+use service::disk_calls::{self, DiskFile};
 
 /// Enough for the header and the metadata of the first fragment, which are a few kB.
 const BEGINNING_BYTES: u64 = 64 << 10;

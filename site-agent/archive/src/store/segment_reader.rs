@@ -11,8 +11,8 @@ use wire::{LedgerId, SegmentNumber, proto};
 
 use super::records::{InStore, LedgerRecord};
 use super::{ArchiveError, ArchiveReader, Result, SegmentEntry, in_ranges};
-use crate::disk_calls::DiskFile;
 use crate::footage_files::{EncryptedSegment, FootageKeys};
+use service::disk_calls::DiskFile;
 
 /// The segment can be read completely even if it is deleted meanwhile.
 pub struct SegmentReader {

@@ -26,7 +26,7 @@ use super::disks::Disk;
 use super::place_files::Placement;
 use super::staging::isolate;
 use super::{ArchiveError, Inner, Result, full_disk};
-use crate::disk_calls::silence;
+use service::disk_calls::silence;
 
 use disk_workers::{DiskWorkers, Finished, Task};
 use inbox::{Inbox, block_unless};

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 
 use super::Pin;
-use crate::disk_calls::{DiskFile, SILENT, Wait, on_disk};
 use crate::store::disks::probe::PROBE;
+use service::disk_calls::{DiskFile, SILENT, Wait, on_disk};
 
 /// The name of the file in the disk's folder.
 pub const FILE: &str = "holdfast-disk.json";

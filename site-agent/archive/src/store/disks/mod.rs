@@ -37,7 +37,7 @@ use super::disk_space::{DiskSpace, SpaceReservation};
 use super::error::means_no_space;
 use super::index::Index;
 use super::{ArchiveError, Result, layout};
-use crate::disk_calls::{self, DiskCalls, DiskFile, SILENT, Wait};
+use service::disk_calls::{self, DiskCalls, DiskFile, SILENT, Wait};
 
 pub use super::disk_number::{DiskNumber, FIRST};
 pub use hung_stop::stop_despite_hung_disk;

@@ -10,9 +10,9 @@ use prost::Message;
 use super::identity::{self, FolderIdentity, Identity, new_id};
 use super::probe::{probe, why_not_writable};
 use super::{Disk, DiskConfig, DiskNumber, Disks, FIRST};
-use crate::disk_calls::{self, SILENT};
 use crate::store::index::Index;
 use crate::store::{ArchiveError, DiskSpace, Result, SpaceReservation, layout};
+use service::disk_calls::{self, SILENT};
 
 /// A disk in the index.
 #[derive(Clone, Debug)]

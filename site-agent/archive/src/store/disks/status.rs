@@ -8,10 +8,10 @@ use parking_lot::Mutex;
 use service::metrics::Encoder;
 
 use super::Disk;
-use crate::disk_calls::{SILENT, Wait, is_silence};
 use crate::store::ballast::Ballast;
 use crate::store::file_system::FileSystem;
 use crate::store::{ArchiveReader, LedgerRecord};
+use service::disk_calls::{SILENT, Wait, is_silence};
 
 /// A disk that stays in use, as the first one always does, is reported once a call has waited for this long.
 const HANGS_AFTER: Duration = Duration::from_secs(10);

@@ -10,8 +10,8 @@ use wire::backoff::Backoff;
 use wire::{LedgerId, SiteId};
 
 use super::{Disk, DiskNumber, Disks, FIRST};
-use crate::disk_calls::Wait;
 use crate::store::{Archive, ArchiveError, ArchiveEvent, Result, SpaceReservation};
+use service::disk_calls::Wait;
 
 /// How often to check.
 const EVERY: Duration = Duration::from_secs(2);

@@ -110,11 +110,11 @@ impl Archive {
                 let own = folder(*number);
                 let is_passed = own != folder(SegmentNumber(number.0.saturating_add(1)));
                 if is_passed || record.ended && Some(number) == numbers.last() {
-                    let _ = crate::disk_calls::remove_dir(&own); // fails unless it is empty
+                    let _ = service::disk_calls::remove_dir(&own); // fails unless it is empty
                 }
             }
             if record.ended {
-                let _ = crate::disk_calls::remove_dir(&layout::ledger_media_dir(disk.dir(), &site, ledger)); // likewise
+                let _ = service::disk_calls::remove_dir(&layout::ledger_media_dir(disk.dir(), &site, ledger)); // likewise
             }
         }
         Ok(())

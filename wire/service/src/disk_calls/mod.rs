@@ -20,15 +20,15 @@ use std::sync::{Arc, Weak};
 use parking_lot::RwLock;
 
 pub use file::DiskFile;
-pub(crate) use threads::{DiskCalls, Wait};
+pub use threads::{DiskCalls, Wait};
 
 /// By folder, because most code that reads or writes a file knows only its path.
 static FOLDERS: RwLock<Vec<(PathBuf, Weak<DiskCalls>)>> = RwLock::new(Vec::new());
 
-pub(crate) const SILENT: &str = "it doesn't answer";
+pub const SILENT: &str = "it doesn't answer";
 
 /// The error of a call that wasn't answered. It says nothing about the file.
-pub(crate) fn silence() -> io::Error {
+pub fn silence() -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, "the disk doesn't answer")
 }
 
@@ -37,7 +37,7 @@ pub fn is_silence(error: &io::Error) -> bool {
 }
 
 /// Calls for paths in `dir` go through the result, while it is kept or one of them hangs.
-pub(crate) fn guard(dir: &Path) -> Arc<DiskCalls> {
+pub fn guard(dir: &Path) -> Arc<DiskCalls> {
     let mut folders = FOLDERS.write();
     folders.retain(|(_, calls)| calls.strong_count() > 0);
     let known = folders.iter().filter(|(folder, _)| folder == dir).find_map(|(_, calls)| calls.upgrade());
@@ -91,12 +91,12 @@ pub fn metadata(path: &Path) -> io::Result<Metadata> {
 }
 
 /// `None` if there is no such file, or it can't be examined. Fails only if the disk doesn't answer.
-pub(crate) fn length(path: &Path) -> io::Result<Option<u64>> {
+pub fn length(path: &Path) -> io::Result<Option<u64>> {
     on_disk(path, |path| Ok(fs::metadata(path).ok().map(|found| found.len())))
 }
 
 /// False also if the disk doesn't answer.
-pub(crate) fn exists(path: &Path) -> bool {
+pub fn exists(path: &Path) -> bool {
     metadata(path).is_ok()
 }
 
@@ -109,11 +109,11 @@ pub fn remove_file(path: &Path) -> io::Result<()> {
     on_disk(path, |path| fs::remove_file(path))
 }
 
-pub(crate) fn remove_dir(path: &Path) -> io::Result<()> {
+pub fn remove_dir(path: &Path) -> io::Result<()> {
     on_disk(path, |path| fs::remove_dir(path))
 }
 
-pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
+pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     let to = to.to_owned();
     on_disk(from, move |from| fs::rename(from, to))
 }

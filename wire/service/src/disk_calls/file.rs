@@ -30,7 +30,7 @@ impl DiskFile {
     }
 
     /// `wait` applies to all its calls.
-    pub(crate) fn open_with(path: &Path, options: &OpenOptions, wait: Wait) -> io::Result<Self> {
+    pub fn open_with(path: &Path, options: &OpenOptions, wait: Wait) -> io::Result<Self> {
         let calls = guard_of(path);
         let file = match &calls {
             None => options.open(path)?,
@@ -43,19 +43,19 @@ impl DiskFile {
     }
 
     /// From now on its calls can be given up, although it is on the first disk.
-    pub(crate) fn guarded_by(mut self, calls: &Arc<DiskCalls>) -> Self {
+    pub fn guarded_by(mut self, calls: &Arc<DiskCalls>) -> Self {
         self.calls = Some(calls.clone());
         self
     }
 
-    pub(crate) fn call<T: Send + 'static>(
+    pub fn call<T: Send + 'static>(
         &self,
         call: impl FnOnce(&File) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         self.call_with(self.wait, call)
     }
 
-    pub(crate) fn call_with<T: Send + 'static>(
+    pub fn call_with<T: Send + 'static>(
         &self,
         wait: Wait,
         call: impl FnOnce(&File) -> io::Result<T> + Send + 'static,
@@ -88,7 +88,7 @@ impl DiskFile {
         })
     }
 
-    pub(crate) fn length(&self) -> io::Result<u64> {
+    pub fn length(&self) -> io::Result<u64> {
         self.call(|file| Ok(file.metadata()?.len()))
     }
 }

@@ -22,14 +22,14 @@ type Job = Box<dyn FnOnce() + Send>;
 
 /// How a caller waits. See the functions of the same names in [`super`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Wait {
+pub enum Wait {
     Limited,
     Brief,
     AtLength,
 }
 
 #[derive(Debug)]
-pub(crate) struct DiskCalls {
+pub struct DiskCalls {
     dir: PathBuf,
     state: Mutex<State>,
     pool: Arc<Pool>,
@@ -57,21 +57,21 @@ impl Drop for Running {
 }
 
 impl DiskCalls {
-    pub(crate) fn new(dir: &Path) -> Arc<Self> {
+    pub fn new(dir: &Path) -> Arc<Self> {
         let pool = Arc::<Pool>::default();
         pool.add_thread(&mut pool.queue.lock());
         Arc::new(Self { dir: dir.to_owned(), state: Mutex::default(), pool })
     }
 
     /// The first disk is left only by recorders, and needs no [`Self::resume`].
-    pub(crate) fn of_first_disk(dir: &Path) -> Arc<Self> {
+    pub fn of_first_disk(dir: &Path) -> Arc<Self> {
         let calls = Self::new(dir);
         calls.state.lock().is_first = true;
         calls.set_last_with_room(true);
         calls
     }
 
-    pub(crate) fn run<T: Send + 'static>(
+    pub fn run<T: Send + 'static>(
         self: &Arc<Self>,
         wait: Wait,
         call: impl FnOnce() -> io::Result<T> + Send + 'static,
@@ -120,13 +120,13 @@ impl DiskCalls {
     }
 
     /// Asks something that a share answers from no cache, so that a hang is noticed.
-    pub(crate) fn ping(self: &Arc<Self>, wait: Wait) {
+    pub fn ping(self: &Arc<Self>, wait: Wait) {
         let dir = self.dir.clone();
         let _ = self.run(wait, move || Ok(rustix::fs::statvfs(dir.as_path()).is_ok()));
     }
 
     /// Nobody waits for it, and it is done also while the disk is left.
-    pub(crate) fn run_later(self: &Arc<Self>, call: impl FnOnce() + Send + 'static) {
+    pub fn run_later(self: &Arc<Self>, call: impl FnOnce() + Send + 'static) {
         let running = self.begin();
         self.pool.add(Box::new(move || {
             call();
@@ -135,7 +135,7 @@ impl DiskCalls {
     }
 
     /// Runs a step on the caller's thread, and counts it as unanswered meanwhile.
-    pub(crate) fn timed<T>(self: &Arc<Self>, step: impl FnOnce() -> T) -> T {
+    pub fn timed<T>(self: &Arc<Self>, step: impl FnOnce() -> T) -> T {
         let _running = self.begin();
         step()
     }
@@ -149,7 +149,7 @@ impl DiskCalls {
     }
 
     /// The age of the oldest unanswered call.
-    pub(crate) fn unanswered_for(&self) -> Duration {
+    pub fn unanswered_for(&self) -> Duration {
         let oldest = self.state.lock().running.values().next().copied();
         oldest.map_or(Duration::ZERO, |since| wire::clock::now().saturating_duration_since(since))
     }
@@ -163,20 +163,20 @@ impl DiskCalls {
         state.left_after = Some(state.begun);
     }
 
-    pub(crate) fn is_left(&self) -> bool {
+    pub fn is_left(&self) -> bool {
         let state = self.state.lock();
         state.left_after.is_some_and(|last| !state.is_first || state.running.range(..=last).next().is_some())
     }
 
     /// Lets calls through again, unless an earlier one could still change the disk. Returns whether it does.
-    pub(crate) fn resume(&self) -> bool {
+    pub fn resume(&self) -> bool {
         let is_slow = self.is_slow();
         let mut state = self.state.lock();
         state.left_after = state.left_after.filter(|_| !state.running.is_empty());
         state.left_after.is_none() && !is_slow
     }
 
-    pub(crate) fn set_last_with_room(&self, is_last: bool) {
+    pub fn set_last_with_room(&self, is_last: bool) {
         self.state.lock().record.is_last_with_room = is_last;
     }
 }
