@@ -265,8 +265,8 @@ impl Agent {
         let running = RunningConfig::new(config.clone());
         let camera_store =
             Arc::new(CameraStore::open(running.clone(), replication.clone(), settings, logins, identity));
-        workers.keep_running("settings from the hub", camera_store.clone(), |store, _| {
-            Box::pin(cameras::count_time(store.clone()))
+        workers.keep_running("settings from the hub", camera_store.clone(), |store, worker| {
+            Box::pin(cameras::count_time(store.clone(), worker))
         });
         let cameras =
             CameraService::new(camera_store.clone(), Encryption::open(archive.clone(), running.clone()));
@@ -444,8 +444,8 @@ impl Agent {
     fn start_health_reports(&self, server: &VirtualServer, places: update::Places) {
         let (config, statuses, uplink) = (self.config.clone(), server.statuses(), self.uplink.clone());
         let reports = trial::HealthReports { places, config, statuses, uplink };
-        self.workers.keep_running("reports to the installer", Arc::new(reports), |reports, _| {
-            Box::pin(reports.clone().run())
+        self.workers.keep_running("reports to the installer", Arc::new(reports), |reports, worker| {
+            Box::pin(reports.clone().run(worker))
         });
     }
 

@@ -34,17 +34,16 @@ impl Confirmer {
         let mut looks = 0;
         while looks < LOOKS_MAX {
             let Some(setting) = self.confirmed() else {
-                tokio::time::sleep(WAIT).await;
+                worker.rest(WAIT).await;
                 continue;
             };
             let confirmer = self.clone();
-            match tokio::task::spawn_blocking(move || confirmer.write_if_due(setting)).await {
-                Ok(Outcome::NotDue) => looks += 1,
-                Ok(Outcome::Written) => break,
-                Ok(Outcome::Failed) => {}
-                Err(error) => return worker.fail(error),
+            match worker.blocking(move || confirmer.write_if_due(setting)).await {
+                Outcome::NotDue => looks += 1,
+                Outcome::Written => break,
+                Outcome::Failed => {}
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            worker.rest(LOOK_EVERY).await;
         }
         // A worker that ends counts as failed.
         std::future::pending::<()>().await;

@@ -23,12 +23,9 @@ fn open(archive: &Path) -> ClockWatch {
 
 async fn keep_looking(mut watch: ClockWatch, hub: Option<Arc<HubClock>>, worker: &Worker) {
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        worker.rest(LOOK_EVERY).await;
         let hub = hub.clone();
-        match tokio::task::spawn_blocking(move || look(watch, hub.as_deref())).await {
-            Ok(next) => watch = next,
-            Err(error) => return worker.fail(error),
-        }
+        watch = worker.blocking(move || look(watch, hub.as_deref())).await;
     }
 }
 

@@ -121,9 +121,9 @@ impl AgentApiSources {
                 "problems for the hub",
                 (heartbeats, Arc::new(look)),
                 |(heartbeats, look), worker| {
-                    Box::pin(
-                        async move { worker.fail(heartbeats.keep_reporting_problems(look.clone()).await) },
-                    )
+                    Box::pin(async move {
+                        worker.fail(heartbeats.keep_reporting_problems(look.clone(), worker).await)
+                    })
                 },
             );
         }

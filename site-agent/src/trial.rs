@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use recorder::recording::virtual_server::StreamStatuses;
 use sender::UplinkStatus;
+use service::workers::Worker;
 use update::{Health, Places, State};
 use wire::proto::RecordingState;
 
@@ -33,14 +34,14 @@ pub(crate) struct HealthReports {
 }
 
 impl HealthReports {
-    /// Never returns.
-    pub(crate) async fn run(self: Arc<Self>) {
+    /// Tells the installer how the agent is while a version is on trial. It never returns.
+    pub(crate) async fn run(self: Arc<Self>, worker: &Worker) {
         loop {
             let reports = self.clone();
-            if let Ok(Err(error)) = tokio::task::spawn_blocking(move || reports.report()).await {
+            if let Err(error) = worker.blocking(move || reports.report()).await {
                 tracing::warn!(%error, "can't tell the installer how the agent is");
             }
-            tokio::time::sleep(REPORT_INTERVAL).await;
+            worker.rest(REPORT_INTERVAL).await;
         }
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use archive::transient::is_transient;
 use archive::{ArchiveChange, ArchiveError, LedgerUpdate, Pack, StoredSegment, VaultArchive};
 use futures::{StreamExt, stream};
-use service::disk_calls::{at_length, is_silence};
+use service::disk_calls::{is_timeout, while_disk_answers};
 use service::failpoint;
 use wire::{LedgerId, RangeSet, SiteId};
 
@@ -184,7 +184,7 @@ fn read_intact(
     let Some(entry) = archive.entry(ledger, segment.seq)? else { return Ok(false) };
     let (path, start) = (archive.segment_path(ledger, segment.number)?, object.len());
     let (bytes, mut data) = (segment.bytes, std::mem::take(buffer));
-    let read = at_length(&path, move |path| {
+    let read = while_disk_answers(&path, move |path| {
         data.clear();
         data.reserve_exact(usize::try_from(bytes).unwrap_or(0));
         File::open(path)?.take(bytes).read_to_end(&mut data).map(|_| data)
@@ -197,7 +197,7 @@ fn read_intact(
     match read {
         Ok(_) if hash == Some(blake3::hash(&object[start..]).as_bytes().as_slice()) => return Ok(true),
         // The disk is left, which the archive reports. Other footage goes on.
-        Err(source) if is_silence(&source) => return Ok(false),
+        Err(source) if is_timeout(&source) => return Ok(false),
         Err(source) if is_transient(&source) || source.kind() == std::io::ErrorKind::PermissionDenied => {
             return Err(ArchiveError::Io { what: "read segment", path, source });
         }

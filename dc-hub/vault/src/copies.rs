@@ -127,11 +127,12 @@ impl Vault {
                 return Ok(false);
             }
             let file = archive.incoming_path(&ledger, number, data.len() as u64)?;
-            let stored = service::disk_calls::at_length(&file, move |file| std::fs::write(file, data))
-                .map_err(|source| ArchiveError::Io { what: "write file", path: file.clone(), source })
-                .and_then(|()| {
-                    archive.submit_blocking(ArchiveChange::Bytes { ledger, seq, file: file.clone() })
-                });
+            let stored =
+                service::disk_calls::while_disk_answers(&file, move |file| std::fs::write(file, data))
+                    .map_err(|source| ArchiveError::Io { what: "write file", path: file.clone(), source })
+                    .and_then(|()| {
+                        archive.submit_blocking(ArchiveChange::Bytes { ledger, seq, file: file.clone() })
+                    });
             stored.map(|_| true).inspect_err(|_| drop(service::disk_calls::remove_file(&file)))
         };
         Ok(tokio::task::spawn_blocking(store).await.unwrap_or(Err(ArchiveError::Closed))?)

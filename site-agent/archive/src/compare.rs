@@ -64,7 +64,7 @@ fn compare(
     segment: &Segment,
     throttle: &mut dyn FnMut(usize, Duration) -> bool,
 ) -> io::Result<Option<bool>> {
-    let file = DiskFile::open_with(path, File::options().read(true), Wait::AtLength)?;
+    let file = DiskFile::open_with(path, File::options().read(true), Wait::WhileDiskAnswers)?;
     forget_file(&file);
     let hashed = match file.length()? == segment.bytes {
         true => hash(&file, throttle),

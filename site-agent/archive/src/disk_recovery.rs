@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use service::workers::Workers;
+use service::workers::{Worker, Workers};
 
 use crate::store::disks::probe::{PIECE, probe};
 use crate::store::{Archive, DiskSpace, SpaceReservation};
@@ -50,29 +50,24 @@ impl WatchedComponent {
 
 /// Restarts the daemon when some of these parts have failed and all their disks work again.
 pub fn watch(parts: Vec<WatchedComponent>, workers: &Workers) {
-    workers.keep_running("disk recovery", (parts, workers.clone()), |(parts, workers), _| {
+    workers.keep_running("disk recovery", (parts, workers.clone()), |(parts, workers), worker| {
         Box::pin(async move {
-            work_again(parts).await;
+            work_again(parts, worker).await;
             workers.restart_daemon("a failed disk works again");
         })
     });
 }
 
-async fn work_again(parts: &[WatchedComponent]) {
-    let mut looks = tokio::time::interval(LOOK);
-    looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+/// Returns once some parts have failed and all their disks work again.
+async fn work_again(parts: &[WatchedComponent], worker: &Worker) {
     loop {
-        looks.tick().await;
         let failed: Vec<_> =
             parts.iter().filter(|part| (part.failed)()).map(|part| part.works.clone()).collect();
-        if failed.is_empty() {
-            continue;
-        }
         // A disk that hangs is waited for, since a restart would be no use before.
-        let all_work = tokio::task::spawn_blocking(move || failed.iter().all(|works| works()));
-        if all_work.await.unwrap_or(false) {
+        if !failed.is_empty() && worker.blocking(move || failed.iter().all(|works| works())).await {
             return;
         }
+        worker.rest(LOOK).await;
     }
 }
 

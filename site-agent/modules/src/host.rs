@@ -40,7 +40,7 @@ impl ModuleHost {
                             worker.record_error(format!("can't save the state of a module: {error}"));
                             changes.mark_changed();
                         }
-                        tokio::time::sleep(SAVE_INTERVAL).await;
+                        worker.rest(SAVE_INTERVAL).await;
                     }
                 })
             },

@@ -34,17 +34,14 @@ pub fn start_erasure(archive: &Archive, settings: RetentionSettings, workers: &W
 async fn keep_erasing(mut erasure: Erasure, worker: &Worker) {
     loop {
         if erasure.slices.is_empty() {
-            tokio::time::sleep(EVERY).await;
+            worker.rest(EVERY).await;
         }
         let reporting = worker.clone();
-        let stepping = tokio::task::spawn_blocking(move || {
+        let stepping = worker.blocking(move || {
             erasure.step(&reporting);
             erasure
         });
-        match stepping.await {
-            Ok(stepped) => erasure = stepped,
-            Err(error) => return worker.fail(error),
-        }
+        erasure = stepping.await;
     }
 }
 

@@ -93,16 +93,13 @@ impl EventFootageWatch {
                 self.status.set_unscanned(unscanned(&wanted, &tracker));
             }
             let step = std::mem::take(&mut news);
-            let stepped = tokio::task::spawn_blocking(move || {
+            let stepped = worker.blocking(move || {
                 let applied = step.apply(&mut tracker);
                 let saved = if is_owed { tracker.save() } else { Ok(()) };
                 (tracker, applied, saved)
             });
             let (applied, saved);
-            (tracker, applied, saved) = match stepped.await {
-                Ok(stepped) => stepped,
-                Err(panic) => return worker.fail(panic),
-            };
+            (tracker, applied, saved) = stepped.await;
             if applied.is_err() {
                 scan_at = scan_at.min(clock::now() + RETRY_AFTER);
             }

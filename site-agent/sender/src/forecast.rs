@@ -62,22 +62,23 @@ impl Forecaster {
             let was_cut = self.is_cut();
             let (view, site) = (self.view.clone(), self.site.clone());
             let replication = self.replication.clone();
-            let planned = tokio::task::spawn_blocking(move || -> archive::Result<_> {
-                let Some((mut plan, link)) = view.plan(&site, UnixMicros::MAX)? else { return Ok(None) };
-                let contending = replication.contending().borrow().clone();
-                let eventful = replication.eventful();
-                let waiting = std::mem::take(&mut plan.waiting);
-                replication.set_preferred_backlog(preferred_backlog(
-                    waiting,
-                    &contending,
-                    [&eventful.entries, &link.owed],
-                ));
-                let since = complete_since(&view.archive, &site, wire::clock::wall())?;
-                Ok(Some((plan, since)))
-            })
-            .await;
+            let planned = worker
+                .blocking(move || -> archive::Result<_> {
+                    let Some((mut plan, link)) = view.plan(&site, UnixMicros::MAX)? else { return Ok(None) };
+                    let contending = replication.contending().borrow().clone();
+                    let eventful = replication.eventful();
+                    let waiting = std::mem::take(&mut plan.waiting);
+                    replication.set_preferred_backlog(preferred_backlog(
+                        waiting,
+                        &contending,
+                        [&eventful.entries, &link.owed],
+                    ));
+                    let since = complete_since(&view.archive, &site, wire::clock::wall())?;
+                    Ok(Some((plan, since)))
+                })
+                .await;
             match planned {
-                Ok(Ok(Some((plan, complete_since)))) => {
+                Ok(Some((plan, complete_since))) => {
                     let rules = self.replication.rules_on(&self.uplink.snapshot().path);
                     let (stored, withheld) = self.stored_and_withheld_bytes(&rules.policies);
                     self.uplink.set_forecast(ForecastSummary {
@@ -98,23 +99,16 @@ impl Forecaster {
                     }
                     *cache.0.lock() = Some(plan);
                 }
-                Ok(Ok(None)) => {}
-                Ok(Err(error)) => {
+                Ok(None) => {}
+                Err(error) => {
                     tracing::warn!(
                         %error,
                         "can't estimate whether footage will be deleted before it reaches the hub"
                     );
                     worker.record_error(error);
                 }
-                Err(error) => {
-                    tracing::error!(
-                        %error,
-                        "can't estimate whether footage will be deleted before it reaches the hub"
-                    );
-                    worker.record_error(error);
-                }
             }
-            self.wait_until_outdated(was_cut).await;
+            worker.rest_until(self.wait_until_outdated(was_cut)).await;
         }
     }
 

@@ -195,14 +195,16 @@ pub fn daemon_api(
     });
     let (workers, state) = (extras.workers, || Arc::downgrade(&shared));
     workers.keep_running("coverage summaries", state(), |state, worker| {
-        Box::pin(until_api_ends(strips::keep_up_to_date(state.clone()), state, worker))
+        Box::pin(until_api_ends(strips::keep_up_to_date(state.clone(), worker), state, worker))
     });
     workers.keep_running("exports", state(), |state, worker| {
         Box::pin(until_api_ends(exports::work(state.clone()), state, worker))
     });
-    workers.keep_running("old exports", (shared.exports.clone(), shared.cases.clone()), |(all, cases), _| {
-        Box::pin(exports::age(all.clone(), cases.clone()))
-    });
+    workers.keep_running(
+        "old exports",
+        (shared.exports.clone(), shared.cases.clone()),
+        |(all, cases), worker| Box::pin(exports::age(all.clone(), cases.clone(), worker)),
+    );
     workers.keep_running("change stream", (state(), extras.topics), |(state, topics), worker| {
         Box::pin(until_api_ends(changes::watch(state.clone(), topics.clone()), state, worker))
     });

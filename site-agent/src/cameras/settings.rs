@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use provision::messages::{Response, SettingsOffer};
+use service::workers::Worker;
 
 use super::store::CameraStore;
 use crate::hub_settings::for_hub;
@@ -30,17 +31,15 @@ pub(super) async fn answer(store: Arc<CameraStore>, offer: SettingsOffer) -> Res
     }
 }
 
-/// Never returns.
-pub(crate) async fn count_time(store: Arc<CameraStore>) {
+/// Counts the time for which a shorter retention from the hub has waited. It never returns.
+pub(crate) async fn count_time(store: Arc<CameraStore>, worker: &Worker) {
     let mut reports = store.settings.reports();
     loop {
         while !store.settings.is_waiting() {
             let _ = reports.changed().await; // never fails: the sender exists
         }
-        tokio::time::sleep(TICK).await;
+        worker.rest(TICK).await;
         let store = store.clone();
-        if let Err(error) = tokio::task::spawn_blocking(move || store.count_time()).await {
-            tracing::error!(%error, "can't count the delay of the hub's shorter retention");
-        }
+        worker.blocking(move || store.count_time()).await;
     }
 }

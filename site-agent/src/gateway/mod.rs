@@ -98,7 +98,7 @@ impl GatewayService {
                 worker.record_error(error);
             }
             last_error = error;
-            tokio::time::sleep(UPDATE_INTERVAL).await;
+            worker.rest(UPDATE_INTERVAL).await;
         }
     }
 

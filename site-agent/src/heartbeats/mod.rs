@@ -253,8 +253,8 @@ impl HeartbeatSender {
             workers.keep_running_as_task("drills", self.clone(), |sender, _| {
                 Box::pin(async move { match sender.drill().await {} })
             }),
-            workers.keep_running_as_task("holds", self.clone(), |sender, _| {
-                Box::pin(async move { match sender.keep_holds().await {} })
+            workers.keep_running_as_task("holds", self.clone(), |sender, worker| {
+                Box::pin(async move { match sender.keep_holds(worker).await {} })
             }),
         ]
     }

@@ -24,6 +24,7 @@ impl HeartbeatSender {
     pub(crate) async fn keep_reporting_problems(
         &self,
         look: Arc<dyn Fn() -> Vec<Problem> + Send + Sync>,
+        worker: &service::workers::Worker,
     ) -> tokio::task::JoinError {
         let (mut lists, mut problems) = (Lists::default(), Vec::new());
         loop {
@@ -43,7 +44,7 @@ impl HeartbeatSender {
                 Err(error) => return error,
             };
             self.report_problems(&mut lists, &problems);
-            tokio::time::sleep(LOOK_EVERY).await;
+            worker.rest(LOOK_EVERY).await;
         }
     }
 

@@ -53,19 +53,17 @@ impl Updates {
         let (changes, readiness) = watch::channel(readiness_of(&places));
         let download = Arc::new(Mutex::new(Download::new(places.clone())));
         let state = (places, download.clone(), changes);
-        workers.keep_running("updates from the hub", state, |(places, download, changes), _| {
+        workers.keep_running("updates from the hub", state, |(places, download, changes), worker| {
             Box::pin(async move {
                 loop {
-                    tokio::time::sleep(READINESS_INTERVAL).await;
+                    worker.rest(READINESS_INTERVAL).await;
                     let places = places.clone();
                     let download = download.clone();
                     let look = move || {
                         download.lock().discard_if_abandoned(clock::now());
                         readiness_of(&places)
                     };
-                    if let Ok(now) = tokio::task::spawn_blocking(look).await {
-                        changes.send_replace(now);
-                    }
+                    changes.send_replace(worker.blocking(look).await);
                 }
             })
         });

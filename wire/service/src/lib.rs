@@ -24,7 +24,6 @@
 //! | [`failpoint`] | steps at which a test can kill a daemon |
 
 pub mod allocator;
-mod background_write;
 pub mod certificates;
 pub mod cli;
 pub mod clock;

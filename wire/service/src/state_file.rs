@@ -7,7 +7,7 @@ use std::{fs, io};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::{background_write, private_file, trial};
+use crate::{disk_calls, private_file, trial};
 
 /// The content of a state file: a JSON object, to which the file adds the version of its `format`.
 pub trait VersionedState: Serialize + DeserializeOwned {
@@ -96,13 +96,13 @@ impl<T: VersionedState> StateFile<T> {
     /// cut may damage the file.
     pub fn save_unsynced(&self, content: &T) -> io::Result<()> {
         self.write(content, |file, text| {
-            background_write::replace_with(file, text, private_file::replace_unsynced)
+            disk_calls::replace_eventually(file, text, private_file::replace_unsynced)
         })
     }
 
     /// Like [`save`](Self::save), but it waits for a second at most. If the disk takes longer, the file is written later.
     pub fn save_in_background(&self, content: &T) -> io::Result<()> {
-        self.write(content, |file, text| background_write::replace_with(file, text, private_file::replace))
+        self.write(content, |file, text| disk_calls::replace_eventually(file, text, private_file::replace))
     }
 
     fn write(&self, content: &T, replace: fn(&Path, &[u8]) -> io::Result<()>) -> io::Result<()> {

@@ -11,7 +11,7 @@ use service::startup::check_writable;
 
 use crate::store::disks::probe::why_not_writable;
 use crate::store::disks::{DISKS_MAX, DiskConfig};
-use service::disk_calls::{self, briefly, is_silence};
+use service::disk_calls::{self, briefly, is_timeout};
 
 #[derive(Deserialize, Default)]
 #[serde(expecting = "a section, [[archive.disk]]", default)]
@@ -62,7 +62,7 @@ fn fits(key: &str, (dir, same): (&Path, bool), used: &[(String, PathBuf)], check
             return check.problem(key, format!("{} is not a folder; choose another path", dir.display()));
         }
         Err(error) => {
-            let fails_to = if is_silence(&error) { "answer" } else { "exist" };
+            let fails_to = if is_timeout(&error) { "answer" } else { "exist" };
             let message = format!(
                 "{} doesn't {fails_to}: nothing is recorded on this disk until it does",
                 dir.display()

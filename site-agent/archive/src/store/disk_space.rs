@@ -18,7 +18,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use super::ballast::Ballast;
 use super::file_system::{FileSystem, Inodes, RecentAnswer};
 use super::refusals::Refusals;
-use service::disk_calls::{DiskCalls, Wait, at_length, briefly, is_silence, on_disk};
+use service::disk_calls::{DiskCalls, Wait, briefly, is_timeout, on_disk, while_disk_answers};
 
 const MIB: u64 = 1 << 20;
 /// If no space could be freed, this is the wait until the next attempt.
@@ -144,7 +144,7 @@ impl DiskSpace {
             (None, dir) => briefly(&dir, FileSystem::of),
         };
         match self.recent.or_ask(wire::clock::now(), bytes, ask) {
-            Err(error) if is_silence(&error) => self.recent.latest().ok_or(error),
+            Err(error) if is_timeout(&error) => self.recent.latest().ok_or(error),
             found => found,
         }
     }
@@ -160,7 +160,7 @@ impl DiskSpace {
         call: impl FnOnce(&Ballast) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let ballast = self.ballast.clone();
-        at_length(&self.dir, move |_| call(&ballast))
+        while_disk_answers(&self.dir, move |_| call(&ballast))
     }
 
     /// `None` if the number of files has no limit, or the disk doesn't answer.

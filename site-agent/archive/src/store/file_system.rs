@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use service::disk_calls::is_silence;
+use service::disk_calls::is_timeout;
 
 /// How long an answer is used again, if it leaves ample room.
 const TRUSTED_FOR: Duration = Duration::from_millis(250);
@@ -91,7 +91,7 @@ impl RecentAnswer {
     pub(super) fn note(&self, asked: Instant, answer: io::Result<FileSystem>) -> io::Result<FileSystem> {
         let mut recent = self.0.lock();
         recent.is_asking = false;
-        if !answer.as_ref().is_err_and(is_silence) {
+        if !answer.as_ref().is_err_and(is_timeout) {
             recent.answer = answer.as_ref().ok().map(|found| (asked, *found));
         }
         answer

@@ -183,7 +183,7 @@ fn copy_encrypted(
 /// On the same disk a hard link is enough, since files of closed segments are never modified.
 pub(super) fn link_or_copy(from: &Path, to: &Path) -> std::io::Result<()> {
     let from = from.to_owned();
-    service::disk_calls::at_length(to, move |to| match fs::hard_link(&from, to) {
+    service::disk_calls::while_disk_answers(to, move |to| match fs::hard_link(&from, to) {
         Ok(()) => Ok(()),
         Err(_) => fs::copy(&from, to).map(drop),
     })

@@ -21,7 +21,7 @@ use wire::{LedgerId, SegmentNumber, SiteId};
 
 use super::transient::retry_transient;
 use super::{ArchiveError, Result, read_counts};
-use service::disk_calls::{self, is_silence, on_disk};
+use service::disk_calls::{self, is_timeout, on_disk};
 
 const SEGMENTS_PER_FOLDER: u64 = 1000;
 
@@ -183,7 +183,7 @@ pub fn list_files(dir: &Path) -> Result<Vec<PathBuf>> {
         let listed = match list(&folder, |entry| (entry.path(), is_folder(entry))) {
             Ok(listed) => listed,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => continue,
-            Err(error) if folder != dir && !is_silence(&error) => {
+            Err(error) if folder != dir && !is_timeout(&error) => {
                 let folder = folder.display();
                 tracing::error!(%folder, %error, "can't read a folder of the archive: skipping its files");
                 continue;

@@ -18,7 +18,7 @@ use super::error::means_no_space;
 use super::{ArchiveError, Inner, Result, layout};
 use crate::footage_files::format::Record;
 use crate::footage_files::{PartHashes, SegmentEncoder};
-use service::disk_calls::{self, DiskFile, Wait, is_silence};
+use service::disk_calls::{self, DiskFile, Wait, is_timeout};
 
 /// A longer segment doesn't stay in memory. If its disk fails, it is recovered when that is back.
 const KEPT_BYTES_MAX: u64 = 64 << 20;
@@ -194,9 +194,9 @@ impl OpenSegment {
             return Err(failed(std::io::Error::other("an earlier write has failed")));
         }
         let is_on_first = disk.as_ref().is_some_and(|disk| disk.calls_of_first().is_some());
-        let is_silence_of_first = |error: &std::io::Error| is_on_first && is_silence(error);
+        let is_timeout_of_first = |error: &std::io::Error| is_on_first && is_timeout(error);
         if let Err(source) = self.file.write_all(part) {
-            if is_silence_of_first(&source) {
+            if is_timeout_of_first(&source) {
                 self.has_unanswered_write = true;
                 return Err(failed(source));
             }
@@ -209,7 +209,7 @@ impl OpenSegment {
         }
         failpoint::reached("fragment/written");
         if let Err(source) = self.file.call(File::sync_data) {
-            if is_silence_of_first(&source) {
+            if is_timeout_of_first(&source) {
                 self.has_unanswered_write = true;
                 return Err(failed(source));
             }
@@ -288,7 +288,7 @@ impl OpenSegment {
         // If this fails, the next start examines it.
         let remove = move || disk_calls::remove_file(&self.path);
         match disk.as_ref().and_then(|disk| disk.calls_of_first()) {
-            Some(calls) if calls.is_left() => calls.run_later(move || drop(remove())),
+            Some(calls) if calls.is_suspended() => calls.run_later(move || drop(remove())),
             Some(calls) => drop(calls.run(Wait::Limited, remove)),
             None => drop(remove()),
         }

@@ -17,7 +17,7 @@ use super::moved_segments::{delete_if_moved, delete_open_if_moved};
 use super::transient::{is_transient, retry_transient};
 use super::{Archive, ArchiveError, Result, layout};
 use crate::footage_files::rebuild_entry;
-use service::disk_calls::{self, at_length, is_silence, on_disk};
+use service::disk_calls::{self, is_timeout, on_disk, while_disk_answers};
 
 /// A file with complete fragments but without an entry.
 #[derive(Debug)]
@@ -181,7 +181,7 @@ pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<RecoveredFi
                 "an unfinished segment contains no playable video: moving it to `discarded/`"
             );
         }
-        Err(ArchiveError::Io { source, .. }) if is_transient(&source) || is_silence(&source) => {
+        Err(ArchiveError::Io { source, .. }) if is_transient(&source) || is_timeout(&source) => {
             tracing::error!(file = %file.display(), error = %source, "can't read an unfinished segment now: the next start tries again");
             return None;
         }
@@ -200,8 +200,8 @@ pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<RecoveredFi
 
 pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
     let io = |what| move |source| ArchiveError::Io { what, path: file.to_owned(), source };
-    let bytes =
-        retry_transient(|| at_length(file, |file| fs::read(file))).map_err(io("read open segment"))?;
+    let bytes = retry_transient(|| while_disk_answers(file, |file| fs::read(file)))
+        .map_err(io("read open segment"))?;
     let Some((rebuilt, first)) = rebuild_entry(&bytes) else { return Ok(None) };
     let length = rebuilt.valid_bytes as u64;
     let cut = move |file: &Path| {

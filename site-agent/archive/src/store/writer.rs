@@ -26,7 +26,7 @@ use super::disks::Disk;
 use super::place_files::Placement;
 use super::staging::isolate;
 use super::{ArchiveError, Inner, Result, full_disk};
-use service::disk_calls::silence;
+use service::disk_calls::timeout_error;
 
 use disk_workers::{DiskWorkers, Finished, Task};
 use inbox::{Inbox, block_unless};
@@ -68,7 +68,8 @@ impl Writer {
         let (reply, done) = oneshot::channel();
         let is_stalled = || first.is_stalled();
         let sent = block_unless(is_stalled, self.jobs()?.send(Job { change, reply }));
-        let sent = sent.ok_or_else(|| ArchiveError::io("write the index of", first.dir())(silence()))?;
+        let sent =
+            sent.ok_or_else(|| ArchiveError::io("write the index of", first.dir())(timeout_error()))?;
         sent.map_err(|_| ArchiveError::Closed)?;
         block_unless(is_stalled, done)
             .map_or(Ok(()), |done| done.map_err(|_| ArchiveError::Closed)?.map(drop))

@@ -5,6 +5,7 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use api::footage::{BarSpan, BarState};
+use service::workers::Worker;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::context::app::ApiState;
@@ -25,7 +26,7 @@ const SHARE: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
 /// Runs until the API has ended.
-pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>) {
+pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>, worker: &Worker) {
     loop {
         let began = wire::clock::now();
         let mut streams: Vec<_> = match shared.upgrade() {
@@ -54,7 +55,7 @@ pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>) {
             drop(shared);
             tokio::time::sleep((began.elapsed() * SHARE).max(PAUSE_MIN)).await;
         }
-        tokio::time::sleep(age_min.saturating_sub(began.elapsed())).await;
+        worker.rest(age_min.saturating_sub(began.elapsed())).await;
     }
 }
 

@@ -9,12 +9,13 @@ use rustix::buffer::spare_capacity;
 use rustix::io::{pread, retry_on_intr};
 
 use super::threads::{DiskCalls, Wait};
-use super::{guard_of, silence};
+use super::{guard_of, timeout_error};
 
-/// Dropping it never waits for an additional disk, although closing a file on a share does.
+/// A file whose calls run on its disk's threads. Dropping it never waits for an additional disk, although closing a file on a
+/// share does.
 #[derive(Debug)]
 pub struct DiskFile {
-    /// `None` only while it is dropped.
+    /// The open file, which is `None` only while this value is dropped.
     file: Option<Arc<File>>,
     calls: Option<Arc<DiskCalls>>,
     wait: Wait,
@@ -29,20 +30,21 @@ impl DiskFile {
         Self::open_with(path, File::options().write(true).create(true).truncate(true), Wait::Limited)
     }
 
-    /// `wait` applies to all its calls.
+    /// Opens a file for which `wait` applies to all calls.
     pub fn open_with(path: &Path, options: &OpenOptions, wait: Wait) -> io::Result<Self> {
         let calls = guard_of(path);
         let file = match &calls {
             None => options.open(path)?,
             Some(calls) => {
-                let (options, path) = (options.clone(), path.to_owned());
+                let options = options.clone();
+                let path = path.to_owned();
                 calls.run(wait, move || options.open(path))?
             }
         };
         Ok(Self { file: Some(Arc::new(file)), calls, wait })
     }
 
-    /// From now on its calls can be given up, although it is on the first disk.
+    /// Moves the file's calls to these threads, so that they can time out although the file is on the first disk.
     pub fn guarded_by(mut self, calls: &Arc<DiskCalls>) -> Self {
         self.calls = Some(calls.clone());
         self
@@ -60,7 +62,7 @@ impl DiskFile {
         wait: Wait,
         call: impl FnOnce(&File) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        let file = self.file.clone().ok_or_else(silence)?;
+        let file = self.file.clone().ok_or_else(timeout_error)?;
         match &self.calls {
             None => call(&file),
             Some(calls) => calls.run(wait, move || call(&file)),

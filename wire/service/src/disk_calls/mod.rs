@@ -1,16 +1,18 @@
 //! Calls to a disk that may hang, as a network share does while its server is away.
 //!
 //! Nothing can interrupt a system call that hangs. So every call to an additional disk runs on a thread of that disk, and
-//! its caller waits for a limited time. When that has passed, the disk is *left*: all its calls fail at once
-//! ([`is_silence`]), until those that hang have come back and the archive takes the disk again.
+//! its caller waits for a limited time. When that has passed, the disk is *suspended*: all its calls fail at once
+//! ([`is_timeout`]), until those that hang have returned and the archive resumes the disk.
 //!
 //! A call that has failed in this way may still take effect later. A path on no additional disk is used directly.
 //!
-//! The first disk has such threads too, but only for those who must go on without it: recorders and the status.
+//! The first disk has such threads too, but only for callers that must go on without it: recorders, the status, and the writers
+//! of small state files.
 
 mod file;
-mod patience;
+mod replace;
 mod threads;
+mod watchdog;
 
 use std::fs::{self, Metadata};
 use std::io;
@@ -20,23 +22,27 @@ use std::sync::{Arc, Weak};
 use parking_lot::RwLock;
 
 pub use file::DiskFile;
+pub(crate) use replace::replace_eventually;
 pub use threads::{DiskCalls, Wait};
 
-/// By folder, because most code that reads or writes a file knows only its path.
+/// The threads of each additional disk. They are found by folder, because most code that reads or writes a file knows only its path.
 static FOLDERS: RwLock<Vec<(PathBuf, Weak<DiskCalls>)>> = RwLock::new(Vec::new());
 
-pub const SILENT: &str = "it doesn't answer";
+/// Why a suspended disk isn't in use, as its status says it.
+pub const NO_ANSWER: &str = "it doesn't answer";
 
-/// The error of a call that wasn't answered. It says nothing about the file.
-pub fn silence() -> io::Error {
+/// Returns the error of a call that wasn't answered. It says nothing about the file.
+pub fn timeout_error() -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, "the disk doesn't answer")
 }
 
-pub fn is_silence(error: &io::Error) -> bool {
+/// Returns whether the disk hasn't answered the call, which may still take effect.
+pub fn is_timeout(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::TimedOut
 }
 
-/// Calls for paths in `dir` go through the result, while it is kept or one of them hangs.
+/// Registers `dir` as an additional disk, and returns its threads. Calls for paths in it go through them for as long as the result
+/// is kept or a call hangs.
 pub fn guard(dir: &Path) -> Arc<DiskCalls> {
     let mut folders = FOLDERS.write();
     folders.retain(|(_, calls)| calls.strong_count() > 0);
@@ -62,7 +68,7 @@ fn run<T: Send + 'static>(
     calls.run(wait, move || call(&path))
 }
 
-/// For a few system calls, which a disk that works answers within seconds.
+/// Makes a few system calls, which a disk that works answers within seconds. If this one doesn't, it is suspended.
 pub fn on_disk<T: Send + 'static>(
     path: &Path,
     call: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
@@ -70,7 +76,7 @@ pub fn on_disk<T: Send + 'static>(
     run(path, Wait::Limited, call)
 }
 
-/// For a caller that can do without the answer. It waits for a second at most, and never has the disk left.
+/// Makes a call whose answer the caller can do without. It waits for a second at most, and never suspends the disk.
 pub fn briefly<T: Send + 'static>(
     path: &Path,
     call: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
@@ -78,29 +84,29 @@ pub fn briefly<T: Send + 'static>(
     run(path, Wait::Brief, call)
 }
 
-/// For work that may take long on a disk that works. It is waited for while the disk answers other calls.
-pub fn at_length<T: Send + 'static>(
+/// Does work that may take long on a disk that works, and waits for it as long as the disk answers other calls.
+pub fn while_disk_answers<T: Send + 'static>(
     path: &Path,
     call: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    run(path, Wait::AtLength, call)
+    run(path, Wait::WhileDiskAnswers, call)
 }
 
 pub fn metadata(path: &Path) -> io::Result<Metadata> {
     on_disk(path, |path| fs::metadata(path))
 }
 
-/// `None` if there is no such file, or it can't be examined. Fails only if the disk doesn't answer.
+/// Returns a file's length, or `None` if there is no such file or it can't be examined. It fails only if the disk doesn't answer.
 pub fn length(path: &Path) -> io::Result<Option<u64>> {
     on_disk(path, |path| Ok(fs::metadata(path).ok().map(|found| found.len())))
 }
 
-/// False also if the disk doesn't answer.
+/// Returns whether the path is known to exist, which it isn't while the disk doesn't answer.
 pub fn exists(path: &Path) -> bool {
     metadata(path).is_ok()
 }
 
-/// False also if the disk doesn't answer.
+/// Returns whether the path is known to be a folder, which it isn't while the disk doesn't answer.
 pub fn is_dir(path: &Path) -> bool {
     metadata(path).is_ok_and(|found| found.is_dir())
 }

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
-use super::patience::{Patience, Record, SLOW_TICKS, TICK};
-use super::silence;
+use super::timeout_error;
+use super::watchdog::{DiskState, DiskWatchdog, SLOW_TICKS, TICK};
 
 /// The most threads of a disk. Further calls are queued.
 const THREADS_MAX: usize = 256;
@@ -20,14 +20,20 @@ const IDLE_FOR: Duration = Duration::from_secs(60);
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// How a caller waits. See the functions of the same names in [`super`].
+/// How a caller waits for its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
+    /// It waits for some seconds, and then suspends the disk.
     Limited,
+    /// It waits for a second, and doesn't make the call at all while an earlier one is slow.
     Brief,
-    AtLength,
+    /// It waits for a second, and the call is made even while an earlier one is slow.
+    Detached,
+    /// It waits for as long as the disk answers other calls.
+    WhileDiskAnswers,
 }
 
+/// The threads of one disk, and the calls that it hasn't answered yet.
 #[derive(Debug)]
 pub struct DiskCalls {
     dir: PathBuf,
@@ -40,10 +46,10 @@ struct State {
     /// When each unanswered call began, the oldest first.
     running: BTreeMap<u64, Instant>,
     begun: u64,
-    record: Record,
-    /// The number of the last call that had begun when the disk was left.
-    left_after: Option<u64>,
-    /// It counts as back once those calls have returned.
+    disk: DiskState,
+    /// The number of the last call that had begun when the disk was suspended.
+    suspended_after: Option<u64>,
+    /// This is the first disk, which resumes by itself once those calls have returned.
     is_first: bool,
 }
 
@@ -63,7 +69,7 @@ impl DiskCalls {
         Arc::new(Self { dir: dir.to_owned(), state: Mutex::default(), pool })
     }
 
-    /// The first disk is left only by recorders, and needs no [`Self::resume`].
+    /// Returns threads for the first disk, which is suspended only for recorders and needs no [`Self::resume`].
     pub fn of_first_disk(dir: &Path) -> Arc<Self> {
         let calls = Self::new(dir);
         calls.state.lock().is_first = true;
@@ -71,16 +77,17 @@ impl DiskCalls {
         calls
     }
 
+    /// Makes the call on one of the disk's threads, and waits for its answer as `wait` says.
     pub fn run<T: Send + 'static>(
         self: &Arc<Self>,
         wait: Wait,
         call: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        if self.is_left() || (wait == Wait::Brief && self.is_slow()) {
-            return Err(silence());
+        if self.is_suspended() || (wait == Wait::Brief && self.is_slow()) {
+            return Err(timeout_error());
         }
         let (reply, answer) = mpsc::sync_channel(1);
-        let running = (wait != Wait::AtLength).then(|| self.begin());
+        let running = (wait != Wait::WhileDiskAnswers).then(|| self.begin());
         let job: Job = Box::new(move || {
             let done = call();
             drop(running);
@@ -88,35 +95,36 @@ impl DiskCalls {
         });
         match wait {
             // A thread of its own has the caller's priority, which is low for the scrub.
-            Wait::AtLength => drop(std::thread::Builder::new().name("disk-work".into()).spawn(job)?),
-            Wait::Limited | Wait::Brief => self.pool.add(job),
+            Wait::WhileDiskAnswers => drop(std::thread::Builder::new().name("disk-work".into()).spawn(job)?),
+            Wait::Limited | Wait::Brief | Wait::Detached => self.pool.add(job),
         }
-        let mut patience = Patience::new(self.state.lock().record);
+        let mut watchdog = DiskWatchdog::new(self.state.lock().disk);
         loop {
             match answer.recv_timeout(TICK) {
                 Ok(done) => {
-                    if wait == Wait::Limited && patience.is_slow() {
-                        self.state.lock().record.slow_answers += 1;
+                    if wait == Wait::Limited && watchdog.is_slow() {
+                        self.state.lock().disk.slow_answers += 1;
                     }
                     return done;
                 }
                 Err(RecvTimeoutError::Disconnected) => return Err(io::Error::other("the call has panicked")),
-                Err(RecvTimeoutError::Timeout) if self.waits_on(wait, &mut patience) => {}
-                Err(RecvTimeoutError::Timeout) => return Err(silence()),
+                Err(RecvTimeoutError::Timeout) if self.keeps_waiting(wait, &mut watchdog) => {}
+                Err(RecvTimeoutError::Timeout) => return Err(timeout_error()),
             }
         }
     }
 
-    fn waits_on(self: &Arc<Self>, wait: Wait, patience: &mut Patience) -> bool {
-        let record = self.state.lock().record;
-        let has_patience = patience.tick(record);
+    /// Counts a tick without an answer, and returns whether the caller waits on.
+    fn keeps_waiting(self: &Arc<Self>, wait: Wait, watchdog: &mut DiskWatchdog) -> bool {
+        let disk = self.state.lock().disk;
+        let may_wait = watchdog.tick(disk);
         match wait {
-            Wait::Limited if !has_patience => self.leave(),
-            Wait::Brief if patience.is_slow() => return false,
-            Wait::AtLength if patience.is_slow() => self.ping(Wait::Limited),
+            Wait::Limited if !may_wait => self.suspend(),
+            Wait::Brief | Wait::Detached if watchdog.is_slow() => return false,
+            Wait::WhileDiskAnswers if watchdog.is_slow() => self.ping(Wait::Limited),
             _ => {}
         }
-        !self.is_left()
+        !self.is_suspended()
     }
 
     /// Asks something that a share answers from no cache, so that a hang is noticed.
@@ -125,7 +133,7 @@ impl DiskCalls {
         let _ = self.run(wait, move || Ok(rustix::fs::statvfs(dir.as_path()).is_ok()));
     }
 
-    /// Nobody waits for it, and it is done also while the disk is left.
+    /// Makes a call for which nobody waits, even while the disk is suspended.
     pub fn run_later(self: &Arc<Self>, call: impl FnOnce() + Send + 'static) {
         let running = self.begin();
         self.pool.add(Box::new(move || {
@@ -148,7 +156,7 @@ impl DiskCalls {
         Running(self.clone(), number)
     }
 
-    /// The age of the oldest unanswered call.
+    /// Returns the age of the oldest unanswered call.
     pub fn unanswered_for(&self) -> Duration {
         let oldest = self.state.lock().running.values().next().copied();
         oldest.map_or(Duration::ZERO, |since| wire::clock::now().saturating_duration_since(since))
@@ -158,26 +166,29 @@ impl DiskCalls {
         self.unanswered_for() >= TICK * SLOW_TICKS
     }
 
-    fn leave(&self) {
+    fn suspend(&self) {
         let mut state = self.state.lock();
-        state.left_after = Some(state.begun);
+        state.suspended_after = Some(state.begun);
     }
 
-    pub fn is_left(&self) -> bool {
+    pub fn is_suspended(&self) -> bool {
         let state = self.state.lock();
-        state.left_after.is_some_and(|last| !state.is_first || state.running.range(..=last).next().is_some())
+        state
+            .suspended_after
+            .is_some_and(|last| !state.is_first || state.running.range(..=last).next().is_some())
     }
 
     /// Lets calls through again, unless an earlier one could still change the disk. Returns whether it does.
     pub fn resume(&self) -> bool {
         let is_slow = self.is_slow();
         let mut state = self.state.lock();
-        state.left_after = state.left_after.filter(|_| !state.running.is_empty());
-        state.left_after.is_none() && !is_slow
+        state.suspended_after = state.suspended_after.filter(|_| !state.running.is_empty());
+        state.suspended_after.is_none() && !is_slow
     }
 
+    /// Notes whether no other disk has room, in which case callers wait longer for this one.
     pub fn set_last_with_room(&self, is_last: bool) {
-        self.state.lock().record.is_last_with_room = is_last;
+        self.state.lock().disk.is_last_with_room = is_last;
     }
 }
 
@@ -188,7 +199,8 @@ impl Drop for DiskCalls {
     }
 }
 
-/// Its threads are never waited for. They start each other, so that none inherits the low priority of a caller.
+/// Threads that take calls from a queue. Nobody waits for them to end, and they start each other, so that none inherits the low
+/// priority of a caller.
 #[derive(Default)]
 struct Pool {
     queue: Mutex<Queue>,

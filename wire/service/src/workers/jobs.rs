@@ -7,12 +7,13 @@
 //! 3. A job that panics or returns is started again. It is listed as failed until that hasn't happened for [`PROBATION`].
 
 use std::fmt::Display;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::{Duration, Instant};
 
 use api::status::{Worker as Status, WorkerState};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use tokio::task::JoinError;
 use tokio::time::sleep;
 use wire::UnixMicros;
 use wire::backoff::Backoff;
@@ -192,6 +193,16 @@ impl Worker {
             Err(panic) => self.note_crash(describe_panic(&**panic)),
             Ok(()) if has_failed => self.0.record.lock().add_crash(),
             Ok(()) => self.note_crash(ENDED_UNEXPECTEDLY),
+        }
+    }
+
+    /// Does a step of a round that blocks, on a thread for such steps. If it panics, so does the job, which is then started again.
+    pub async fn blocking<T: Send + 'static>(&self, step: impl FnOnce() -> T + Send + 'static) -> T {
+        match tokio::task::spawn_blocking(step).await.map_err(JoinError::try_into_panic) {
+            Ok(output) => output,
+            Err(Ok(panic)) => resume_unwind(panic),
+            // The runtime is shutting down, and drops this job too.
+            Err(Err(_)) => std::future::pending().await,
         }
     }
 

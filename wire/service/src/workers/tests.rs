@@ -102,3 +102,20 @@ async fn a_part_that_panics_is_started_again_and_counts_against_its_worker() {
     let expected = ("forwarding".to_owned(), WorkerState::Failed, Some("panicked: too early".to_owned()));
     assert_eq!(listed(&workers), [expected]);
 }
+
+#[tokio::test]
+async fn a_job_whose_blocking_step_panics_is_started_again_and_names_the_panic() {
+    let workers = Workers::default();
+    let (done, mut rounds) = tokio::sync::mpsc::unbounded_channel();
+    workers.keep_running("blocking", (0, done), |(starts, done), worker| {
+        *starts += 1;
+        let start = *starts;
+        Box::pin(async move {
+            worker.blocking(move || assert!(start > 1, "the first start")).await;
+            done.send(start).unwrap();
+            std::future::pending().await
+        })
+    });
+    assert_eq!(rounds.recv().await, Some(2));
+    assert_eq!(listed(&workers)[0].2.as_deref(), Some("panicked: the first start"));
+}

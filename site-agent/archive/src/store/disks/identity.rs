@@ -14,7 +14,7 @@ use service::state_file::{StateFile, VersionedState};
 
 use super::Pin;
 use crate::store::disks::probe::PROBE;
-use service::disk_calls::{DiskFile, SILENT, Wait, on_disk};
+use service::disk_calls::{DiskFile, NO_ANSWER, Wait, on_disk};
 
 /// The name of the file in the disk's folder.
 pub const FILE: &str = "holdfast-disk.json";
@@ -54,7 +54,7 @@ pub(super) fn new_id() -> String {
 
 /// Examines a folder without changing anything.
 pub(super) fn identify(dir: &Path) -> FolderIdentity {
-    on_disk(dir, |dir| Ok(examine(dir))).unwrap_or_else(|_| FolderIdentity::Nothing(SILENT.to_owned()))
+    on_disk(dir, |dir| Ok(examine(dir))).unwrap_or_else(|_| FolderIdentity::Nothing(NO_ANSWER.to_owned()))
 }
 
 fn examine(dir: &Path) -> FolderIdentity {

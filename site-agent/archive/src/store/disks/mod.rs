@@ -37,7 +37,7 @@ use super::disk_space::{DiskSpace, SpaceReservation};
 use super::error::means_no_space;
 use super::index::Index;
 use super::{ArchiveError, Result, layout};
-use service::disk_calls::{self, DiskCalls, DiskFile, SILENT, Wait};
+use service::disk_calls::{self, DiskCalls, DiskFile, NO_ANSWER, Wait};
 
 pub use super::disk_number::{DiskNumber, FIRST};
 pub use hung_stop::stop_despite_hung_disk;
@@ -188,12 +188,12 @@ impl Disk {
 
     /// Was it left because it doesn't answer?
     fn is_silent(&self) -> bool {
-        self.calls.as_ref().is_some_and(|calls| calls.is_left())
+        self.calls.as_ref().is_some_and(|calls| calls.is_suspended())
     }
 
     fn fail_if_silent(&self) {
         if self.is_silent() {
-            self.fail(SILENT);
+            self.fail(NO_ANSWER);
         }
     }
 
@@ -228,7 +228,7 @@ impl Disk {
 
     /// Stops using the disk. When it is back, a new [`Disk`] replaces this one.
     pub(super) fn fail(&self, why: &str) {
-        let why = if self.is_silent() { SILENT } else { why };
+        let why = if self.is_silent() { NO_ANSWER } else { why };
         let mut state = self.state.lock();
         let Some(pin) = state.pin.take() else { return };
         state.returning = false;

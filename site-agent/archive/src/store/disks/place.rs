@@ -12,7 +12,7 @@ use super::probe::{probe, why_not_writable};
 use super::{Disk, DiskConfig, DiskNumber, Disks, FIRST};
 use crate::store::index::Index;
 use crate::store::{ArchiveError, DiskSpace, Result, SpaceReservation, layout};
-use service::disk_calls::{self, SILENT};
+use service::disk_calls::{self, NO_ANSWER};
 
 /// A disk in the index.
 #[derive(Clone, Debug)]
@@ -166,7 +166,7 @@ impl Disks {
     /// Takes a disk into use, or returns why it can't be used.
     fn take(&self, index: &Index, place: &DiskConfig, besides: &[Disk]) -> Result<Disk, String> {
         if !disk_calls::guard(&place.dir).resume() {
-            return Err(SILENT.to_owned());
+            return Err(NO_ANSWER.to_owned());
         }
         let identity = match identity::identify(&place.dir) {
             FolderIdentity::Disk(identity) => identity,

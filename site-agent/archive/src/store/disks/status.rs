@@ -11,7 +11,7 @@ use super::Disk;
 use crate::store::ballast::Ballast;
 use crate::store::file_system::FileSystem;
 use crate::store::{ArchiveReader, LedgerRecord};
-use service::disk_calls::{SILENT, Wait, is_silence};
+use service::disk_calls::{NO_ANSWER, Wait, is_timeout};
 
 /// A disk that stays in use, as the first one always does, is reported once a call has waited for this long.
 const HANGS_AFTER: Duration = Duration::from_secs(10);
@@ -55,7 +55,7 @@ impl Disk {
         };
         let answer = self.calls.as_ref()?.run(Wait::Brief, ask);
         let mut last = self.last_glance.lock();
-        if !answer.as_ref().is_err_and(is_silence) {
+        if !answer.as_ref().is_err_and(is_timeout) {
             *last = answer.ok();
             return *last;
         }
@@ -113,7 +113,7 @@ impl ArchiveReader {
             given_up: self.disks().is_written_off(disk.number()),
             detail: disk
                 .unavailable_reason()
-                .or_else(|| hangs.then(|| SILENT.to_owned()))
+                .or_else(|| hangs.then(|| NO_ANSWER.to_owned()))
                 .or_else(|| refuses.then(|| DiskStatus::REFUSES.to_owned()))
                 .unwrap_or_default(),
             free_bytes: glance.map(|glance| glance.file_system.free_bytes),

@@ -33,6 +33,7 @@ use std::time::Duration;
 
 use api::footage::{ExportReport, Job, JobPart, JobState, REPORT_FILE};
 use audit::Record;
+use service::workers::Worker;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use wire::permit::DeletionPermit;
@@ -110,14 +111,14 @@ async fn complete(shared: Arc<ApiState>, job: Job, written: Result<Vec<ExportedS
 }
 
 /// Ends links and deletes exports when their time is over. While the clock is in doubt, nothing is old.
-pub(crate) async fn age(exports: Arc<Exports>, hub: Option<Arc<dyn HubCases>>) {
+pub(crate) async fn age(exports: Arc<Exports>, hub: Option<Arc<dyn HubCases>>, worker: &Worker) {
     loop {
         if let Some(now) = wire::clock::trusted() {
             let (_alone, exports) = (exports.pause_changes().await, exports.clone());
             let permit = hub.as_ref().map_or(Some(DeletionPermit::unguarded()), |hub| hub.deletion_permit());
-            let _ = tokio::task::spawn_blocking(move || exports.delete_old(now, permit)).await; // it fails at shutdown
+            worker.blocking(move || exports.delete_old(now, permit)).await;
         }
-        tokio::time::sleep(AGEING_INTERVAL).await;
+        worker.rest(AGEING_INTERVAL).await;
     }
 }
 
