@@ -9,7 +9,7 @@ use recorder::recording::virtual_server::StreamStatuses;
 use recorder::settings::Camera;
 use sender::UplinkStatus;
 use service::workers::{Task, Workers};
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use crate::config::RunningConfig;
 
@@ -42,7 +42,7 @@ pub(crate) fn start(
             Some(_) if uplink.connected => Hub::ConnectedSince(uplink.since_us),
             Some(_) => Hub::Disconnected,
         };
-        Scope { within: now - kept.min(LOOK_BACK)..now, ended_by: now - delay(hub, now) }
+        Scope { within: TimeRange::new(now - kept.min(LOOK_BACK), now), ended_by: now - delay(hub, now) }
     };
     let context = CardContext {
         site: started.site.id.clone(),

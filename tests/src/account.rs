@@ -16,7 +16,7 @@ use timeline::coverage::{GapCause, Span, SpanKind, totals};
 use timeline::{TimelineContext, timeline};
 use wire::entry::Entry;
 use wire::proto::Segment;
-use wire::{LedgerId, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::scene::{EntryName, PATIENCE, Scene};
 
@@ -182,7 +182,7 @@ fn equal(site: &Archive, vault: &Archive) -> anyhow::Result<()> {
         let theirs =
             vault.ledger(&ledger).with_context(|| format!("the hub doesn't know ledger {ledger}"))?;
         if ours.restored {
-            let more = ours.held().difference(&theirs.held());
+            let more = ours.present().difference(&theirs.present());
             ensure!(more.is_empty(), "{ledger}: the hub wrote it, and only the site holds {more:?}");
             continue;
         }
@@ -193,10 +193,10 @@ fn equal(site: &Archive, vault: &Archive) -> anyhow::Result<()> {
             theirs.next
         );
         ensure!(
-            ours.held() == theirs.held(),
+            ours.present() == theirs.present(),
             "{ledger}: held {:?}, at the hub {:?}",
-            ours.held(),
-            theirs.held()
+            ours.present(),
+            theirs.present()
         );
     }
     Ok(())
@@ -208,7 +208,7 @@ pub fn ensure_still_held(rig: &Rig, site: usize, acked: &BTreeSet<EntryName>) ->
     let (ours, vault) = (open(&rig.sites[site].archive)?, open(&rig.vault)?);
     for name in acked {
         let ledger = LedgerId { origin: name.origin, stream: name.stream.clone() };
-        ensure!(vault.holds(&ledger, name.seq), "{ledger} entry {} was acked and is not held", name.seq);
+        ensure!(vault.is_present(&ledger, name.seq), "{ledger} entry {} was acked and is not held", name.seq);
         let bytes = |archive: &Archive| {
             archive.entry(&ledger, name.seq).map(|entry| entry.map(|one| one.bytes().clone()))
         };
@@ -292,7 +292,8 @@ fn timeline_of(archive: &Archive, site: &SiteId, stream: &StreamId) -> anyhow::R
     let from = own().map(|record| record.opened()).min().context("the stream has a ledger")?;
     let to = own().map(|record| UnixMicros(record.last_us)).max().context("the stream has a ledger")?;
     let present = TimelineContext { now: wire::clock::wall(), ..TimelineContext::default() };
-    let mut spans = timeline(archive, &NoUnfinishedSegments, (site, stream), (from, to), present)?.spans;
+    let mut spans =
+        timeline(archive, &NoUnfinishedSegments, (site, stream), TimeRange::new(from, to), present)?.spans;
     for span in &mut spans {
         if let SpanKind::Recorded { acked, .. } = &mut span.what {
             *acked = false;
@@ -306,7 +307,7 @@ fn segments(
     site: &SiteId,
     stream: &StreamId,
 ) -> anyhow::Result<Vec<(EntryName, Segment)>> {
-    let located = archive.query(site, stream, UnixMicros(0), UnixMicros::MAX)?;
+    let located = archive.query(site, stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))?;
     let segment = |entry: &Entry| entry.segment().cloned();
     let named = |origin, seq: Seq| EntryName { origin, stream: stream.clone(), seq };
     Ok(located

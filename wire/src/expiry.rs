@@ -7,9 +7,9 @@
 use std::time::Duration;
 
 use crate::clock::TrustedTime;
-use crate::time::UnixMicros;
+use crate::{TimeRange, UnixMicros};
 
-/// For one camera. `None` is no limit.
+/// How long and how much footage of one camera is kept. `None` is no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Limits {
     pub age_max: Option<Duration>,
@@ -18,59 +18,64 @@ pub struct Limits {
     pub bytes_max: Option<u64>,
 }
 
-/// A hold, for one of its cameras.
+/// The time that a legal hold keeps of one of its cameras.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeldPeriod {
-    pub from: UnixMicros,
-    pub to: UnixMicros,
+    pub time: TimeRange,
+    /// When the hold ends.
     pub until: UnixMicros,
 }
 
-/// A segment or a pack.
+/// A segment or a pack whose fate is to be decided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Footage {
-    pub start: UnixMicros,
-    pub end: UnixMicros,
-    /// If its clock was wrong: when it was really recorded, or the times between which that was. Holds keep it under both times,
+    /// The time under which it is stored.
+    pub time: TimeRange,
+    /// The true time of footage whose clock was wrong, or the times between which that lies. Holds keep it under both times,
     /// and its age counts from the later.
-    pub other_time: Option<(UnixMicros, UnixMicros)>,
-    /// What its camera has outside holds, once all that goes before it is gone. With 0, its size is no reason.
+    pub other_time: Option<TimeRange>,
+    /// The bytes that its camera has outside holds, once all that is deleted before it is gone. With 0, no size limit applies.
     pub camera_bytes: u64,
 }
 
+/// Whether footage stays, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// Nothing deletes it, not even a full disk.
+    /// It is under a hold, so nothing deletes it, not even a full disk.
     Held,
     /// Only a full disk deletes it.
     Kept,
+    /// It is beyond the age limit.
     TooOld,
+    /// Its camera is beyond the size limit.
     TooMuch,
 }
 
 impl Fate {
+    /// Returns whether the limits call for its deletion.
     pub fn is_due(self) -> bool {
         matches!(self, Self::TooOld | Self::TooMuch)
     }
 }
 
-/// Whether a hold that ends at `until` is in force. Without a time, none has ended.
+/// Returns whether a hold that ends at `until` is in force. Without a trusted time, none has ended.
 pub fn is_in_force(until: UnixMicros, now: Option<TrustedTime>) -> bool {
     !now.is_some_and(|now| now.has_reached(until))
 }
 
-/// Without a time, everything is young.
+/// Decides what happens to footage: holds come first, then its age, then its camera's size. Without a trusted time, all footage
+/// counts as young.
 pub fn judge(
     footage: Footage,
     limits: Limits,
     holds: impl IntoIterator<Item = HeldPeriod>,
     now: Option<TrustedTime>,
 ) -> Fate {
-    let times = || [Some((footage.start, footage.end)), footage.other_time].into_iter().flatten();
-    let keeps = |hold: HeldPeriod| {
-        is_in_force(hold.until, now) && times().any(|(start, end)| start < hold.to && end > hold.from)
-    };
-    let is_older_than = |age: Duration| now.is_some_and(|now| times().all(|(_, end)| now.is_older(end, age)));
+    let times = || [Some(footage.time), footage.other_time].into_iter().flatten();
+    let keeps =
+        |hold: HeldPeriod| is_in_force(hold.until, now) && times().any(|time| time.overlaps(hold.time));
+    let is_older_than =
+        |age: Duration| now.is_some_and(|now| times().all(|time| now.is_older(time.end, age)));
     if holds.into_iter().any(keeps) {
         Fate::Held
     } else if limits.age_max.is_some_and(is_older_than) {
@@ -84,14 +89,13 @@ pub fn judge(
     }
 }
 
-/// Whether one of the holds keeps any of this time.
+/// Returns whether one of the holds keeps any of this time.
 pub fn is_held(
-    (start, end): (UnixMicros, UnixMicros),
+    time: TimeRange,
     holds: impl IntoIterator<Item = HeldPeriod>,
     now: Option<TrustedTime>,
 ) -> bool {
-    judge(Footage { start, end, other_time: None, camera_bytes: 0 }, Limits::default(), holds, now)
-        == Fate::Held
+    judge(Footage { time, other_time: None, camera_bytes: 0 }, Limits::default(), holds, now) == Fate::Held
 }
 
 #[cfg(test)]
@@ -101,10 +105,9 @@ mod tests {
     #[test]
     fn holds_come_before_age_and_age_before_size() {
         let micros = Duration::from_micros;
-        let footage =
-            Footage { start: UnixMicros(10), end: UnixMicros(20), other_time: None, camera_bytes: 6 };
+        let footage = Footage { time: TimeRange::from_micros(10, 20), other_time: None, camera_bytes: 6 };
         let limits = Limits { age_max: Some(micros(100)), age_min: micros(30), bytes_max: Some(5) };
-        let hold = HeldPeriod { from: UnixMicros(19), to: UnixMicros(40), until: UnixMicros(500) };
+        let hold = HeldPeriod { time: TimeRange::from_micros(19, 40), until: UnixMicros(500) };
         let fate = |holds: &[HeldPeriod], now: Option<i64>| {
             judge(footage, limits, holds.to_vec(), now.map(|now| TrustedTime::assumed(UnixMicros(now))))
         };
@@ -112,22 +115,34 @@ mod tests {
         assert_eq!(by_time, [Fate::Kept, Fate::Kept, Fate::TooMuch, Fate::TooMuch, Fate::TooOld]);
         let held = [None, Some(499), Some(500)].map(|now| fate(&[hold], now));
         assert_eq!(held, [Fate::Held, Fate::Held, Fate::TooOld]);
-        assert_eq!(fate(&[HeldPeriod { from: UnixMicros(20), ..hold }], Some(121)), Fate::TooOld);
+        assert_eq!(
+            fate(&[HeldPeriod { time: TimeRange::from_micros(20, 40), ..hold }], Some(121)),
+            Fate::TooOld
+        );
 
         let unspared = Limits { age_min: Duration::ZERO, ..limits };
         assert_eq!(judge(footage, unspared, [], None), Fate::TooMuch, "a size needs no clock");
         assert_eq!(judge(Footage { camera_bytes: 5, ..footage }, unspared, [], None), Fate::Kept);
     }
 
+    /// After a stall, all frames of a segment can have one time. An export of the hold's range has that segment.
+    #[test]
+    fn a_hold_keeps_a_segment_without_a_duration_at_its_very_start() {
+        let hold = HeldPeriod { time: TimeRange::from_micros(10, 20), until: UnixMicros::MAX };
+        let held = [9, 10, 19, 20].map(|at| is_held(TimeRange::from_micros(at, at), [hold], None));
+        assert_eq!(held, [false, true, true, false]);
+    }
+
     #[test]
     fn footage_with_two_times_is_held_under_both_and_expires_by_the_later() {
         let limits = Limits { age_max: Some(Duration::from_micros(100)), ..Limits::default() };
-        let (early, late) = ((UnixMicros(10), UnixMicros(20)), (UnixMicros(510), UnixMicros(520)));
-        for ((start, end), other) in [(early, late), (late, early)] {
-            let footage = Footage { start, end, other_time: Some(other), camera_bytes: 0 };
+        let early = TimeRange::from_micros(10, 20);
+        let late = TimeRange::from_micros(510, 520);
+        for (time, other) in [(early, late), (late, early)] {
+            let footage = Footage { time, other_time: Some(other), camera_bytes: 0 };
             let fate = |held: Option<i64>, now: i64| {
                 let hold =
-                    |at| HeldPeriod { from: UnixMicros(at), to: UnixMicros(at + 1), until: UnixMicros::MAX };
+                    |at| HeldPeriod { time: TimeRange::from_micros(at, at + 1), until: UnixMicros::MAX };
                 judge(footage, limits, held.map(hold), Some(TrustedTime::assumed(UnixMicros(now))))
             };
             assert_eq!([fate(None, 620), fate(None, 621)], [Fate::Kept, Fate::TooOld]);

@@ -32,6 +32,7 @@ pub mod shares;
 pub mod signing;
 pub mod text;
 pub mod time;
+mod time_range;
 pub mod token_bucket;
 pub mod transport;
 pub mod update_stream;
@@ -57,6 +58,7 @@ pub use origin_kind::OriginKind;
 pub use policy::{ReplicationMode, StreamPolicies, StreamPolicy};
 pub use range::RangeSet;
 pub use time::UnixMicros;
+pub use time_range::TimeRange;
 
 /// The protocol version of this build; see `docs/protocol.md`, "Versions".
 pub const PROTOCOL: u32 = 3;

@@ -8,9 +8,9 @@
 
 use std::collections::BTreeMap;
 
-use wire::UnixMicros;
 use wire::clock::TrustedTime;
 use wire::expiry::{self, Fate, Footage, HeldPeriod, Limits};
+use wire::{TimeRange, UnixMicros};
 
 use crate::control::expiry::Expire;
 use crate::control::storage::NodeRetention;
@@ -25,7 +25,7 @@ pub struct StoredPack<Id> {
     pub start: UnixMicros,
     pub end: UnixMicros,
     /// See [`Footage::other_time`].
-    pub other_time: Option<(UnixMicros, UnixMicros)>,
+    pub other_time: Option<TimeRange>,
     /// Of its footage. A segment that lies in two packs counts in the older one.
     pub bytes: u64,
 }
@@ -70,16 +70,16 @@ impl<Id> StoredPack<Id> {
 
     /// From when its age counts.
     pub fn latest_end(&self) -> UnixMicros {
-        self.other_time.map_or(self.end, |(_, end)| end.max(self.end))
+        self.other_time.map_or(self.end, |time| time.end.max(self.end))
     }
 
     fn footage(&self, camera_bytes: u64) -> Footage {
-        Footage { start: self.start, end: self.end, other_time: self.other_time, camera_bytes }
+        Footage { time: TimeRange::new(self.start, self.end), other_time: self.other_time, camera_bytes }
     }
 
     fn periods<'a>(&'a self, holds: &'a [HoldSpec]) -> impl Iterator<Item = HeldPeriod> + 'a {
         let own = holds.iter().filter(|hold| hold.is_of(Some(&self.camera)));
-        own.map(|hold| HeldPeriod { from: hold.from, to: hold.to, until: hold.until })
+        own.map(|hold| HeldPeriod { time: TimeRange::new(hold.from, hold.to), until: hold.until })
     }
 }
 

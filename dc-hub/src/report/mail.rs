@@ -14,7 +14,7 @@ use people::alerts::dispatch::{Dispatch, Queue, patiently};
 use people::alerts::{Alerts, left_open_of_report};
 use serve::FootageSurvey;
 use service::workers::{Worker, Workers};
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::schedule::{Schedule, retry_after};
 use super::{Reporter, Scope, letter};
@@ -33,7 +33,7 @@ struct Sending<'a> {
     settings: &'a ReportSettings,
     mail: &'a Mail,
     route: &'a Route,
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
     attempt: Attempt,
 }
 
@@ -66,9 +66,9 @@ impl ReportMailer {
                 worker.set_running();
                 continue;
             };
-            let range = self.due(report).filter(|(_, to)| marked != Some(*to));
+            let range = self.due(report).filter(|time| marked != Some(time.end));
             let queue =
-                Vec::from_iter(range.map(|(_, to)| Waiting { id: to.0.to_string(), may_linger: true }));
+                Vec::from_iter(range.map(|time| Waiting { id: time.end.0.to_string(), may_linger: true }));
             let route = Route::of_mail("report", &mail);
             let step = dispatch.next(&route, &queue);
             let Some(range) = range else {
@@ -81,7 +81,7 @@ impl ReportMailer {
             }
             worker.set_running();
             let is_done = match step {
-                _ if sent == Some(range.1) => Ok(true),
+                _ if sent == Some(range.end) => Ok(true),
                 Step::Idle => continue,
                 Step::Wait { why, is_stuck } => {
                     failure = is_stuck.then_some(why);
@@ -97,8 +97,8 @@ impl ReportMailer {
             };
             let result = match is_done {
                 Ok(true) => {
-                    sent = Some(range.1);
-                    self.mark(range.1, &mut dispatch).await.map(|()| marked = sent)
+                    sent = Some(range.end);
+                    self.mark(range.end, &mut dispatch).await.map(|()| marked = sent)
                 }
                 other => other.map(drop),
             };
@@ -114,7 +114,7 @@ impl ReportMailer {
         }
     }
 
-    fn due(&self, settings: &ReportSettings) -> Option<(UnixMicros, UnixMicros)> {
+    fn due(&self, settings: &ReportSettings) -> Option<TimeRange> {
         Schedule { at: settings.at, zone: &settings.time_zone }
             .due(self.alerts.last_report(), wire::clock::wall())
     }

@@ -25,7 +25,7 @@ use api::report::{RecordingReport, ReportedSite};
 use cluster::cameras::site_names;
 use serve::{ApiError, FootageSurvey, SurveyedSite};
 use takeover::drills::{DrillService, DrillsOfPeriod};
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange};
 
 use crate::overview::HubView;
 
@@ -43,7 +43,7 @@ struct Scope<'a> {
     caller: &'a Caller,
     only: Option<&'a SiteId>,
     /// It doesn't end in the future.
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
 }
 
 impl Reporter {
@@ -83,7 +83,7 @@ impl Reporter {
             }
         };
         let sites = survey.examine(sites.into_iter().collect(), range, examine).await?;
-        let range = Period::new(range.0, range.1);
+        let range = Period::new(range.start, range.end);
         let mut kept_longer = self.retention.kept_longer(&self.drills.log().state(), &self.hub.links());
         kept_longer.retain(|one| SiteId::new(&one.site).is_ok_and(|site| is_wanted(&site)));
         Ok(RecordingReport { range, kept_longer, sites, revoked, drills_incomplete: is_incomplete }
@@ -91,9 +91,9 @@ impl Reporter {
     }
 }
 
-fn check_amount(cameras: usize, (from, to): (UnixMicros, UnixMicros)) -> Result<(), ApiError> {
+fn check_amount(cameras: usize, range: TimeRange) -> Result<(), ApiError> {
     let hours = CAMERA_HOURS_MAX / (cameras as u64).max(1);
-    if to.since(from).as_secs() <= hours * 3600 {
+    if range.end.since(range.start).as_secs() <= hours * 3600 {
         return Ok(());
     }
     let detail = format!(

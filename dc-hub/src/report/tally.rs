@@ -9,7 +9,7 @@ use serve::SurveyedSite;
 use takeover::drills::PastDrill;
 use timeline::Overview;
 use timeline::coverage::{CoverageState, GapCause, SummarySpan, cause_name};
-use wire::{OriginKind, SiteId, StreamId, UnixMicros};
+use wire::{OriginKind, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::takeovers::{self, StandbyFootage};
 
@@ -24,7 +24,7 @@ const INSTEAD: f64 = 0.9;
 
 #[derive(Clone, Copy)]
 pub(super) struct Times {
-    pub(super) range: (UnixMicros, UnixMicros),
+    pub(super) range: TimeRange,
     pub(super) now: UnixMicros,
 }
 
@@ -58,7 +58,7 @@ pub(super) fn site(surveyed: &SurveyedSite<'_>, drills: &[&PastDrill], times: Ti
     }
     if surveyed.streams.is_empty() && surveyed.may_have_more_streams {
         // As if it had one camera.
-        tally.unknown = times.range.1.since(times.range.0);
+        tally.unknown = times.range.end.since(times.range.start);
     }
     tally.finish(surveyed.site, drills)
 }
@@ -91,12 +91,16 @@ impl Tally {
             others.iter().filter(|_| has_hole).map(|stream| (stream, read(stream))).collect();
         let standby = others.iter().flat_map(|(_, other)| &other.standby).chain(&overview.standby);
         let camera = || main.camera().to_owned();
-        self.standby.extend(standby.map(|&(from, to)| StandbyFootage { from, to, camera: camera() }));
+        self.standby.extend(standby.map(|time| StandbyFootage {
+            from: time.start,
+            to: time.end,
+            camera: camera(),
+        }));
 
         let is_replaced = |span: &SummarySpan| {
             let mut standby = others.iter().flat_map(|(_, other)| &other.standby);
             is_overdue(span)
-                && standby.any(|(from, to)| *from < span.end && span.start + REPLACED_AFTER <= *to)
+                && standby.any(|time| time.start < span.end && span.start + REPLACED_AFTER <= time.end)
         };
         let count =
             |span: &SummarySpan| if is_replaced(span) { Counted::Unknown } else { counted(span, times.now) };
@@ -176,7 +180,7 @@ impl Tally {
 }
 
 /// One stream that can't be read doesn't withhold the report on all others.
-fn unread(error: &dyn std::error::Error, Times { range: (start, end), .. }: Times) -> Overview {
+fn unread(error: &dyn std::error::Error, Times { range: TimeRange { start, end }, .. }: Times) -> Overview {
     let detail = format!("the timeline can't be read: {error}");
     let (state, origin_kind) = (CoverageState::Elsewhere, OriginKind::Recorder);
     let span = SummarySpan { start, end, state, origin_kind, cause: None, detail, spans: 1 };
@@ -236,7 +240,7 @@ mod tests {
                 "pending" => (CoverageState::Pending, None),
                 cause => (CoverageState::Gap, GapCause::from_str_name(&format!("GAP_CAUSE_{cause}"))),
             };
-            all.standby.extend((what == "standby").then_some((start, at(end))));
+            all.standby.extend((what == "standby").then_some(TimeRange::new(start, at(end))));
             all.spans.push(SummarySpan {
                 start,
                 end: at(end),
@@ -263,7 +267,7 @@ mod tests {
             may_have_more_streams: false,
             overview: &read,
         };
-        site(&surveyed, &[], Times { range: (at(0), at(1000)), now: at(1000) })
+        site(&surveyed, &[], Times { range: TimeRange::new(at(0), at(1000)), now: at(1000) })
     }
 
     #[test]

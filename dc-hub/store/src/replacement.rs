@@ -4,11 +4,10 @@
 //! a pack that somebody copies into the new store is used again.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::atomic::Ordering;
 
 use archive::{LedgerUpdate, Result, VaultArchive, VaultChange};
-use wire::{LedgerId, RangeSet, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, RangeSet, SiteId, StreamId, TimeRange};
 
 use crate::error::StoreError;
 use crate::keys::Keyring;
@@ -30,7 +29,7 @@ impl Store {
     pub async fn withdraw(
         &self,
         site: &SiteId,
-        held: impl Fn(&StreamId) -> Vec<Range<UnixMicros>> + Send + 'static,
+        held: impl Fn(&StreamId) -> Vec<TimeRange> + Send + 'static,
     ) -> Result<(), StoreError> {
         let (state, keyring) = (self.site(site), self.keyring());
         let generation = keyring.generation();
@@ -89,7 +88,7 @@ fn withdraw_ledger(
 fn held_files(
     archive: &VaultArchive,
     site: &SiteId,
-    held: impl Fn(&StreamId) -> Vec<Range<UnixMicros>>,
+    held: impl Fn(&StreamId) -> Vec<TimeRange>,
 ) -> Result<BTreeMap<LedgerId, RangeSet>> {
     let mut streams = archive
         .map_site_ledgers(site, |ledger, record| (record.local_bytes() > 0).then(|| ledger.stream.clone()));
@@ -98,7 +97,7 @@ fn held_files(
     let mut found = BTreeMap::<LedgerId, RangeSet>::new();
     for stream in &streams {
         for time in held(stream) {
-            archive.query_in_chunks((site, stream), (time.start, time.end), |entries| {
+            archive.query_in_chunks((site, stream), time, |entries| {
                 for entry in entries {
                     found.entry(entry.ledger).or_default().insert_one(entry.seq.0);
                 }

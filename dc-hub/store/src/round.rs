@@ -94,7 +94,7 @@ pub(crate) fn plan(
         is_behind |= update.next() < record.next && !record.received().is_empty();
         let later =
             RangeSet::from(update.next()..u64::MAX).union(uploaded.get(&ledger).unwrap_or(&RangeSet::new()));
-        let pending = record.held().difference(&record.stored()).difference(&later);
+        let pending = record.present().difference(&record.stored()).difference(&later);
         let urgent = urgent_of(&ledger, &pending);
         let is_urgent = urgent.is_some();
         round.has_more |= is_urgent;

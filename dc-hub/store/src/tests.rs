@@ -124,7 +124,7 @@ fn shared(node: &Store) -> impl PartialEq + std::fmt::Debug + use<> {
     let sums = (record.bytes, record.in_store.stored_bytes);
     (
         record.head(),
-        record.held(),
+        record.present(),
         record.stored(),
         record.expired(),
         sums,
@@ -233,7 +233,7 @@ async fn evicted_and_damaged_footage_is_read_from_the_store_at_any_node() {
     keeper.archive().submit(ArchiveChange::Damaged { ledger: ledger(1), seq: Seq(0) }).await.unwrap();
     keeper.archive().submit(VaultChange::Evict { ledger: ledger(1), seqs: (0..5).into() }).await.unwrap();
     assert_eq!(delete_files(&keeper).await, 3);
-    assert_eq!((record(&keeper).local(), record(&keeper).held()), ((4..5).into(), (0..5).into()));
+    assert_eq!((record(&keeper).local(), record(&keeper).present()), ((4..5).into(), (0..5).into()));
     assert_eq!(record(&keeper).local_bytes(), record(&keeper).pending_bytes());
     follow(&other).await;
     for (node, seq) in [(&keeper, 0), (&keeper, 3), (&other, 1)] {
@@ -271,7 +271,7 @@ async fn index_objects_give_the_same_index_in_every_order() {
     follow(&first).await;
     follow(&second).await;
     assert_eq!(shared(&first), shared(&second));
-    assert_eq!(record(&second).held(), [2..3, 4..7].into_iter().collect());
+    assert_eq!(record(&second).present(), [2..3, 4..7].into_iter().collect());
 
     for node in in_every_order(&hub).await {
         assert_eq!(shared(&node), shared(&first), "{}", node.0.me);

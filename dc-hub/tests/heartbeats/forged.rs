@@ -268,7 +268,7 @@ async fn a_quota_stops_only_the_site_that_exceeds_it() {
     other.entries(&ledger(2), 0, &[entry]).await;
     other.parts(&ledger(2), 0, &parts).await;
     other.acked(&ledger(2), 0).await;
-    let held = hub.vault.archive().ledger(&ledger(1)).unwrap().held();
+    let held = hub.vault.archive().ledger(&ledger(1)).unwrap().present();
     assert_eq!(held, RangeSet::from(0..2), "and what was acked stays");
     drop((thief, other));
     hub.stop().await;

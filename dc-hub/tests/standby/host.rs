@@ -24,7 +24,7 @@ use url::Url;
 use vault::Vault;
 use wire::seal::OpeningKey;
 use wire::transport::SiteCertificate;
-use wire::{UnixMicros, proto};
+use wire::{TimeRange, UnixMicros, proto};
 
 use super::SOON;
 use super::fleet::{FakeControlLog, hub, site};
@@ -227,7 +227,9 @@ impl Host {
             ..TimelineContext::default()
         };
         let archive = self.vault.archive();
-        timeline(archive, &NoUnfinishedSegments, (&site(), &stream), (from, now), present).unwrap().spans
+        timeline(archive, &NoUnfinishedSegments, (&site(), &stream), TimeRange::new(from, now), present)
+            .unwrap()
+            .spans
     }
 
     /// Waits until the timeline satisfies a condition.

@@ -203,7 +203,7 @@ impl Vault {
     async fn forget(&self, ledger: &LedgerId, number: SegmentNumber, seq: Seq) {
         let entry = self.archive().entry(ledger, seq).ok().flatten();
         let segment = entry.as_ref().and_then(Entry::segment);
-        let held = segment.filter(|_| self.archive().holds(ledger, seq));
+        let held = segment.filter(|_| self.archive().is_present(ledger, seq));
         self.forget_held(ledger, number, held.map(part_count));
         let Some(segment) = segment.cloned() else { return };
         let Some(before) = self.name_before_recovery(ledger, &segment) else { return };

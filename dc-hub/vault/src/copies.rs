@@ -118,7 +118,7 @@ impl Vault {
     pub async fn store_segment(&self, placed: &SegmentEntry, data: Vec<u8>) -> Result<bool, VaultError> {
         let (ledger, seq, number) = (placed.ledger.clone(), placed.seq, SegmentNumber(placed.segment.number));
         let _alone = self.lock_segment(&ledger, number).await;
-        if self.archive().holds(&ledger, seq) {
+        if self.archive().is_present(&ledger, seq) {
             return Ok(true);
         }
         let (archive, hash) = (self.archive().clone(), placed.segment.hash.clone());

@@ -10,7 +10,7 @@ use wire::entry::part_count;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::session::site::parse_segment_name;
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, TimeRange, UnixMicros, proto};
 
 use crate::journal::{JournaledFragment, JournaledSegment, SegmentJournal};
 
@@ -22,7 +22,7 @@ pub(crate) const PATIENCE_PER_SITE: Duration = Duration::from_secs(10);
 
 /// The number of parts in a segment whose footage the archive has.
 pub(crate) fn held_parts(archive: &ArchiveReader, ledger: &LedgerId, number: SegmentNumber) -> Option<u32> {
-    let (_, entry) = archive.held_segment(ledger, number).ok()??;
+    let (_, entry) = archive.present_segment(ledger, number).ok()??;
     entry.segment().map(part_count)
 }
 
@@ -89,10 +89,11 @@ impl<'a> History<'a> {
         // A header has no time.
         if start <= end {
             let end = end.min(start + TIME_MAX) + Duration::from_micros(1);
-            let mut entries = archive.query(&tail.site, &tail.ledger.stream, start, end)?;
+            let mut entries = archive.query(&tail.site, &tail.ledger.stream, TimeRange::new(start, end))?;
             entries.retain(|stored| history.is_of_a_vault(&stored.ledger));
             history.entries = entries;
-            history.pruned = archive.pruned_spans(&tail.site, &tail.ledger.stream, start..end)?;
+            history.pruned =
+                archive.pruned_spans(&tail.site, &tail.ledger.stream, TimeRange::new(start, end))?;
         }
         Ok(history)
     }
@@ -127,7 +128,7 @@ impl<'a> History<'a> {
     fn was_salvaged_long_ago(&self, fragment: &JournaledFragment) -> bool {
         self.pruned.iter().any(|span| {
             matches!(span.content, PrunedContent::Segments { .. })
-                && span.time.contains(&fragment.start)
+                && span.time.contains(fragment.start)
                 && span.ledger.origin.kind() == self.tail.ledger.origin.kind()
                 && self.is_of_a_vault(&span.ledger)
         })
@@ -162,7 +163,7 @@ impl<'a> History<'a> {
             let PrunedContent::Segments { first_number } = span.content else { return false };
             let position = self.tail.segment.0.checked_sub(first_number);
             span.ledger == self.tail.ledger
-                && span.time.contains(&self.tail.start)
+                && span.time.contains(self.tail.start)
                 && position.is_some_and(|position| position < span.seqs.end.saturating_sub(span.seqs.start))
         };
         self.pruned.iter().find(contains_it).map(|span| span.seqs.clone())

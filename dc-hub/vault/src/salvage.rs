@@ -235,7 +235,7 @@ fn fate(vault: &Vault, by: &LedgerSender, tail: &JournaledSegment) -> TailFate {
             {
                 continue;
             }
-            if !record.held().contains(seq) {
+            if !record.present().contains(seq) {
                 return TailFate::Keep;
             }
             // It may contain more than what the site found after its crash.

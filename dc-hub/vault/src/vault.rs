@@ -338,7 +338,9 @@ impl Vault {
     /// After the index was lost: segments whose files are in place and match their entries need not be sent
     /// again.
     async fn adopt_files(&self, segments: Vec<SegmentEntry>) -> Result<(), VaultError> {
-        for placed in segments.into_iter().filter(|placed| !self.archive.holds(&placed.ledger, placed.seq)) {
+        for placed in
+            segments.into_iter().filter(|placed| !self.archive.is_present(&placed.ledger, placed.seq))
+        {
             let (archive, wanted) = (self.archive.clone(), placed.clone());
             let found = tokio::task::spawn_blocking(move || archive.find_existing_file(&wanted)).await;
             let Some(file) = found.unwrap_or(Err(ArchiveError::Closed))? else { continue };
@@ -485,7 +487,7 @@ impl VaultView for Vault {
 
     fn held(&self, ledger: &LedgerId) -> RangeSet {
         let record = self.archive.ledger(ledger).unwrap_or_default();
-        record.held().difference(&self.archive.awaited_files(ledger, &record))
+        record.present().difference(&self.archive.awaited_files(ledger, &record))
     }
 
     fn received(&self, ledger: &LedgerId) -> RangeSet {
@@ -533,6 +535,8 @@ impl VaultView for Vault {
 
 #[cfg(test)]
 mod tests {
+    use wire::TimeRange;
+
     use archive::fixtures::{ledger, site};
     use archive::unfinished::NoUnfinishedSegments;
     use timeline::coverage::{SpanKind, Viewpoint};
@@ -547,7 +551,8 @@ mod tests {
         let vault = Vault::open(dir.path(), 1 << 20).unwrap();
         let now = wire::clock::wall();
         let is_gap = || {
-            let (viewpoint, range) = (Viewpoint::Vault { late: None }, (UnixMicros(now.0 - 1), now));
+            let (viewpoint, range) =
+                (Viewpoint::Vault { late: None }, TimeRange::new(UnixMicros(now.0 - 1), now));
             let context = TimelineContext { viewpoint, now, ..TimelineContext::default() };
             let stream = (&site(), &ledger(1).stream);
             let found = timeline(vault.archive(), &NoUnfinishedSegments, stream, range, context).unwrap();

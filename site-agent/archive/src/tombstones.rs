@@ -93,7 +93,7 @@ fn beside(run: OriginId, site: &SiteId) -> OriginId {
 /// Records that a damaged or missing segment is lost. Its file, if there is one, is then moved to
 /// `discarded/`.
 ///
-/// The caller's finding may be out of date, or may be due to a whole disk that has failed. So a segment is spared if it is held by
+/// The caller's finding may be out of date, or may be due to a whole disk that has failed. So a segment is spared if it is present by
 /// now, if its file is intact after all, or if its disk may come back.
 pub fn record_as_lost(
     archive: &Archive,

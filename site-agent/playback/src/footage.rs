@@ -6,7 +6,7 @@ use archive::{ArchiveReader, SegmentReader};
 use timeline::others::{OtherArchives, OwnStream};
 use timeline::runs::SiteRunIndex;
 use timeline::{MisdatedFootage, Timeline, TimelineContext};
-use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, SegmentNumber, SiteId, StreamId, TimeRange, proto};
 
 #[derive(Clone)]
 pub struct StreamFootage<'a> {
@@ -41,7 +41,7 @@ impl<'a> StreamFootage<'a> {
         }
     }
 
-    pub fn timeline(&self, range: (UnixMicros, UnixMicros)) -> archive::Result<Timeline> {
+    pub fn timeline(&self, range: TimeRange) -> archive::Result<Timeline> {
         let Self { archive, tails, site, stream, .. } = *self;
         let context = TimelineContext { now: wire::clock::wall(), ..self.context.clone() };
         self.others.timeline(
@@ -51,7 +51,7 @@ impl<'a> StreamFootage<'a> {
         )
     }
 
-    pub(crate) fn check_sight(&self, range: (UnixMicros, UnixMicros)) -> Result<(), OutOfSight> {
+    pub(crate) fn check_sight(&self, range: TimeRange) -> Result<(), OutOfSight> {
         self.sight.covers(range).then_some(()).ok_or(OutOfSight)
     }
 
@@ -66,7 +66,7 @@ impl<'a> StreamFootage<'a> {
         ledger: &LedgerId,
         number: SegmentNumber,
     ) -> archive::Result<Option<proto::Segment>> {
-        Ok(self.archive.held_segment(ledger, number)?.and_then(|(_, entry)| entry.segment().cloned()))
+        Ok(self.archive.present_segment(ledger, number)?.and_then(|(_, entry)| entry.segment().cloned()))
     }
 
     /// The entry of a segment whose file is in another archive.

@@ -2,7 +2,7 @@
 
 use media::proof::MIN_DURATION;
 use serde::{Deserialize, Serialize};
-use wire::{OriginId, SegmentNumber, UnixMicros};
+use wire::{OriginId, SegmentNumber, TimeRange, UnixMicros};
 
 use crate::edges::{begun_by, reaches};
 
@@ -48,7 +48,7 @@ pub(crate) struct Recording {
     /// Consecutive.
     pub(crate) fragments: Vec<Fragment>,
     /// The part for which the timeline uses this file.
-    pub(crate) shown: (UnixMicros, UnixMicros),
+    pub(crate) shown: TimeRange,
     /// More fragments may follow.
     pub(crate) is_open: bool,
 }
@@ -63,7 +63,7 @@ pub(crate) struct Segment {
     pub(crate) fragments: usize,
     pub(crate) duration_90k: i64,
     pub(crate) is_discontinuous: bool,
-    pub(crate) frames_lost: Vec<(UnixMicros, UnixMicros)>,
+    pub(crate) frames_lost: Vec<TimeRange>,
     pub(crate) last: Fragment,
     /// Where another recording takes over, if that is before the end of the last fragment.
     pub(crate) cut_at: Option<UnixMicros>,
@@ -140,16 +140,16 @@ impl Playlist {
             let kept_90k = at.0.saturating_sub(last.start.0).saturating_mul(SECOND_90K) / 1_000_000;
             last.duration_90k = last.duration_90k.min(kept_90k.max(1));
             last.cut_at = Some(at);
-            last.frames_lost.retain(|(start, _)| *start < at);
+            last.frames_lost.retain(|time| time.start < at);
         }
     }
 
     /// The fragments to append. Unless they continue the last segment, they begin with a keyframe that isn't earlier than the
     /// end of what players have seen.
     fn unlisted<'a>(&self, recording: &'a Recording, published: UnixMicros) -> &'a [Fragment] {
-        let from = recording.shown.0.max(self.end().unwrap_or(UnixMicros::MIN));
-        let times = |fragment: &Fragment| (fragment.start, fragment.end);
-        let all = &recording.fragments[..begun_by(&recording.fragments, times, recording.shown.1)];
+        let from = recording.shown.start.max(self.end().unwrap_or(UnixMicros::MIN));
+        let times = |fragment: &Fragment| TimeRange::new(fragment.start, fragment.end);
+        let all = &recording.fragments[..begun_by(&recording.fragments, times, recording.shown.end)];
         let before = self.segments.last().filter(|before| before.file.origin == recording.file.origin);
         let listed = before.map(|before| (before.file.number, before.last.decode_time_90k));
         let is_new = |fragment: &Fragment| {
@@ -196,8 +196,9 @@ impl Playlist {
     fn push(&mut self, file: File, fragments: &[Fragment]) {
         let (Some(first), Some(last)) = (fragments.first(), fragments.last()) else { return };
         let runs = fragments.chunk_by(|one, next| one.frames_lost == next.frames_lost);
-        let damaged =
-            |run: &[Fragment]| Some((run.first().filter(|first| first.frames_lost)?.start, run.last()?.end));
+        let damaged = |run: &[Fragment]| {
+            Some(TimeRange::new(run.first().filter(|first| first.frames_lost)?.start, run.last()?.end))
+        };
         self.segments.push(Segment {
             file,
             start: first.start,
@@ -246,7 +247,7 @@ mod tests {
         Recording {
             file: File { origin, number, header_hash: [0; 32], by_standby: false, time_error_us: None },
             fragments: (start_s..).zip(pattern.chars()).map(fragment).collect(),
-            shown: (UnixMicros::MIN, UnixMicros::MAX),
+            shown: TimeRange::ALL,
             is_open: true,
         }
     }

@@ -7,7 +7,7 @@ use media::proof::{MIN_DURATION, fragment_times};
 use media::read::fragment_info;
 use timeline::coverage::{RecordingCompleteness, Span, SpanKind};
 use timeline::{MisdatedFootage, Timeline};
-use wire::{LedgerId, SegmentNumber, UnixMicros, proto};
+use wire::{LedgerId, SegmentNumber, TimeRange, UnixMicros, proto};
 
 use crate::edges::distinct_starts;
 use crate::footage::StreamFootage;
@@ -18,23 +18,19 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(5);
 /// A clock's error isn't measured exactly, so its last fragment may seem to end this much after the next recording has begun.
 const OVERLAP_MAX: Duration = Duration::from_millis(100);
 
-type Period = (UnixMicros, UnixMicros);
 /// The hash of a file's header, and its fragments.
 type Contents = ([u8; 32], Vec<Fragment>);
 
 /// What is stored under the range, and in its gaps what a wrong clock has stored under other times.
-pub(crate) fn recordings(
-    footage: &StreamFootage<'_>,
-    range: (UnixMicros, UnixMicros),
-) -> archive::Result<Vec<Recording>> {
+pub(crate) fn recordings(footage: &StreamFootage<'_>, range: TimeRange) -> archive::Result<Vec<Recording>> {
     let timeline = footage.timeline(range)?;
     let mut recordings = of_timeline(footage, &timeline)?;
     for misdated in timeline.misdated_in_gaps() {
-        let start = misdated.true_time(misdated.stored.0);
-        let place = recordings.partition_point(|one| one.shown.0 < start);
-        let room = (
-            recordings[..place].last().map_or(UnixMicros::MIN, |before| before.shown.1),
-            recordings.get(place).map_or(UnixMicros::MAX, |after| after.shown.0 + OVERLAP_MAX),
+        let start = misdated.true_time(misdated.stored.start);
+        let place = recordings.partition_point(|one| one.shown.start < start);
+        let room = TimeRange::new(
+            recordings[..place].last().map_or(UnixMicros::MIN, |before| before.shown.end),
+            recordings.get(place).map_or(UnixMicros::MAX, |after| after.shown.start + OVERLAP_MAX),
         );
         let found = of_timeline(footage, &footage.stored_timeline(&misdated)?)?;
         recordings.splice(place..place, found.into_iter().map(|one| at_true_time(one, &misdated, room)));
@@ -44,18 +40,15 @@ pub(crate) fn recordings(
 
 /// Requests still name its fragments by their stored times. Those outside `room` are left out, since a playlist would drop
 /// other footage for them.
-fn at_true_time(
-    mut recording: Recording,
-    misdated: &MisdatedFootage,
-    room: (UnixMicros, UnixMicros),
-) -> Recording {
+fn at_true_time(mut recording: Recording, misdated: &MisdatedFootage, room: TimeRange) -> Recording {
     for fragment in &mut recording.fragments {
         fragment.alias.get_or_insert(fragment.start);
         fragment.start = misdated.true_time(fragment.start);
         fragment.end = misdated.true_time(fragment.end);
     }
-    recording.fragments.retain(|fragment| room.0 <= fragment.start && fragment.end <= room.1);
-    recording.shown = (misdated.true_time(recording.shown.0), misdated.true_time(recording.shown.1));
+    recording.fragments.retain(|fragment| room.start <= fragment.start && fragment.end <= room.end);
+    recording.shown =
+        TimeRange::new(misdated.true_time(recording.shown.start), misdated.true_time(recording.shown.end));
     recording
 }
 
@@ -77,7 +70,9 @@ fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Res
         let contents = match open {
             Some(open) => Some(open),
             None => match footage.held_here(ledger, *number)? {
-                None if *place == RecordingCompleteness::Held => footage.held_elsewhere(ledger, *number)?,
+                None if *place == RecordingCompleteness::Complete => {
+                    footage.held_elsewhere(ledger, *number)?
+                }
                 here => here,
             }
             .as_ref()
@@ -90,7 +85,8 @@ fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Res
         }
         let (all, mut has_key) = (fragments.len(), true);
         fragments.retain(|fragment| {
-            has_key = (has_key || fragment.key) && footage.sight.covers((fragment.start, fragment.end));
+            has_key = (has_key || fragment.key)
+                && footage.sight.covers(TimeRange::new(fragment.start, fragment.end));
             has_key
         });
         if fragments.is_empty() && all > 0 {
@@ -98,30 +94,31 @@ fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Res
         }
         let is_open = is_open && wire::clock::wall().since(span.end) < ABANDONED_AFTER;
         let by_standby = footage.others.is_standby(ledger.origin);
-        let time_error_us = timeline.time_error_us(span.start, span.end);
+        let time_error_us = timeline.time_error_us(span.time());
         let file = File { origin: ledger.origin, number: *number, header_hash, by_standby, time_error_us };
-        recordings.push(Recording { file, fragments, shown: (span.start, span.end), is_open });
+        recordings.push(Recording { file, fragments, shown: span.time(), is_open });
     }
     if has_locked && recordings.is_empty() { Err(archive::ArchiveError::NoKey) } else { Ok(recordings) }
 }
 
 fn committed(segment: &proto::Segment) -> Option<Contents> {
     let mut next_90k = segment.decode_time_90k;
-    let fragments = segment.fragments.iter().zip(fragment_times(segment)).map(|(fragment, (start, end))| {
-        let proto::Fragment { duration_90k, bytes, key, frames_lost, .. } = *fragment;
-        let decode_time_90k = next_90k;
-        next_90k = next_90k.saturating_add(duration_90k.into());
-        Fragment {
-            start,
-            end,
-            alias: None,
-            decode_time_90k,
-            duration_90k,
-            bytes: bytes.into(),
-            key,
-            frames_lost,
-        }
-    });
+    let fragments =
+        segment.fragments.iter().zip(fragment_times(segment)).map(|(fragment, TimeRange { start, end })| {
+            let proto::Fragment { duration_90k, bytes, key, frames_lost, .. } = *fragment;
+            let decode_time_90k = next_90k;
+            next_90k = next_90k.saturating_add(duration_90k.into());
+            Fragment {
+                start,
+                end,
+                alias: None,
+                decode_time_90k,
+                duration_90k,
+                bytes: bytes.into(),
+                key,
+                frames_lost,
+            }
+        });
     Some((segment.header_hash.as_ref().try_into().ok()?, fragments.collect()))
 }
 
@@ -157,45 +154,43 @@ fn unfinished(
 /// How a range is divided by what may be seen of it.
 pub(crate) struct RangeInSight {
     /// The part whose fragments and their keyframe are in sight. If there is none, it is the whole range.
-    pub(crate) range: Period,
+    pub(crate) range: TimeRange,
     /// The recorded times at its ends that are stored together with footage out of sight.
-    pub(crate) withheld: Vec<Period>,
+    pub(crate) withheld: Vec<TimeRange>,
 }
 
 /// Footage begins at the keyframe before a range, and ends with a whole fragment, so a range that is in sight can need footage
 /// that isn't.
-pub(crate) fn range_in_sight(footage: &StreamFootage<'_>, range: Period) -> archive::Result<RangeInSight> {
+pub(crate) fn range_in_sight(footage: &StreamFootage<'_>, range: TimeRange) -> archive::Result<RangeInSight> {
     if footage.sight.is_unlimited() {
         return Ok(RangeInSight { range, withheld: Vec::new() });
     }
-    let fragments = |sight: Sight| -> archive::Result<Vec<Period>> {
+    let fragments = |sight: Sight| -> archive::Result<Vec<TimeRange>> {
         let all = recordings(&StreamFootage { sight, ..footage.clone() }, range)?;
-        let times = all.into_iter().flat_map(|recording| recording.fragments).map(|one| (one.start, one.end));
-        Ok(times.filter(|(start, end)| *start < range.1 && range.0 < *end).collect())
+        let times = all
+            .into_iter()
+            .flat_map(|recording| recording.fragments)
+            .map(|one| TimeRange::new(one.start, one.end));
+        Ok(times.filter(|time| time.start < range.end && range.start < time.end).collect())
     };
     Ok(divide(range, &fragments(Sight::unlimited())?, &fragments(footage.sight.around(range))?))
 }
 
 /// `all` are the fragments that overlap the range, and `seen` those of them that can be played.
-fn divide(range: Period, all: &[Period], seen: &[Period]) -> RangeInSight {
-    let extent = |fragments: &mut dyn Iterator<Item = &Period>| {
-        fragments.copied().reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
-    };
-    let within = |(start, end): Period| (start.max(range.0), end.min(range.1));
+fn divide(range: TimeRange, all: &[TimeRange], seen: &[TimeRange]) -> RangeInSight {
+    let extent = |fragments: &mut dyn Iterator<Item = &TimeRange>| fragments.copied().reduce(TimeRange::hull);
+    let within = |time: TimeRange| time.cut_to(range);
     let Some(seen) = extent(&mut seen.iter()) else {
         return RangeInSight { range, withheld: Vec::from_iter(extent(&mut all.iter()).map(within)) };
     };
     // A gap beside them stays a part of the range.
-    let from =
-        extent(&mut all.iter().filter(|one| one.0 < seen.0)).map_or(range.0, |before| before.1.min(seen.0));
-    let to =
-        extent(&mut all.iter().filter(|one| one.1 > seen.1)).map_or(range.1, |after| after.0.max(seen.1));
-    let (from, to) = within((from, to));
-    let ends = [(range.0, from), (to, range.1)];
-    RangeInSight {
-        range: (from, to),
-        withheld: ends.into_iter().filter(|(start, end)| start < end).collect(),
-    }
+    let from = extent(&mut all.iter().filter(|one| one.start < seen.start))
+        .map_or(range.start, |before| before.end.min(seen.start));
+    let to = extent(&mut all.iter().filter(|one| one.end > seen.end))
+        .map_or(range.end, |after| after.start.max(seen.end));
+    let in_sight = within(TimeRange::new(from, to));
+    let ends = [TimeRange::new(range.start, in_sight.start), TimeRange::new(in_sight.end, range.end)];
+    RangeInSight { range: in_sight, withheld: ends.into_iter().filter(|end| !end.is_empty()).collect() }
 }
 
 #[cfg(test)]
@@ -204,8 +199,8 @@ mod tests {
 
     #[test]
     fn only_recorded_times_at_the_ends_are_withheld() {
-        let period = |from: i64, to: i64| (UnixMicros(from), UnixMicros(to));
-        let divided = |all: &[Period], seen: &[Period]| {
+        let period = TimeRange::from_micros;
+        let divided = |all: &[TimeRange], seen: &[TimeRange]| {
             let RangeInSight { range, withheld } = divide(period(15, 75), all, seen);
             (range, withheld)
         };

@@ -14,7 +14,7 @@ use media::proof::{OtherSource, Report, verify_export};
 use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use wire::proto::Segment;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, StreamId, TimeRange, UnixMicros};
 
 use crate::StreamFootage;
 use crate::export::export_range;
@@ -77,7 +77,7 @@ pub(crate) fn frames_in(mp4: &[u8]) -> Vec<u8> {
     mp4.windows(MARK.len() + 1).filter_map(|bytes| bytes.strip_prefix(MARK)?.first().copied()).collect()
 }
 
-fn exported(archive: &Archive, stream: &StreamId, range: (UnixMicros, UnixMicros)) -> (Vec<u8>, Report) {
+fn exported(archive: &Archive, stream: &StreamId, range: TimeRange) -> (Vec<u8>, Report) {
     let (site, mut file) = (site(), Vec::new());
     export_range(&StreamFootage::new(archive, &NoUnfinishedSegments, &site, stream), range, &mut file)
         .unwrap();
@@ -87,7 +87,7 @@ fn exported(archive: &Archive, stream: &StreamId, range: (UnixMicros, UnixMicros
 }
 
 /// Follows the playlist as a player does.
-fn played(archive: &Archive, stream: &StreamId, range: (UnixMicros, UnixMicros)) -> (Vec<u8>, String) {
+fn played(archive: &Archive, stream: &StreamId, range: TimeRange) -> (Vec<u8>, String) {
     let site = site();
     let footage = StreamFootage::new(archive, &NoUnfinishedSegments, &site, stream);
     let player = Player { caller: String::new(), query: String::new(), is_vlc: false };
@@ -128,7 +128,7 @@ fn frames_that_arrive_at_once_are_all_exported_and_played() {
             );
         }
         for from in [at(-1000), at(arrival(0))] {
-            let range = (from, at(20_000));
+            let range = TimeRange::new(from, at(20_000));
             assert_eq!(exported(&archive, &stream, range).0, all, "export of {stream}");
             assert_eq!(played(&archive, &stream, range).0, all, "playlist of {stream}");
         }
@@ -160,7 +160,8 @@ fn no_frame_is_lost_where_a_partner_or_a_card_fills_a_gap() {
                     });
                 }
                 record(&archive, &ledger(&stream, 3, kind), 0..40, |n| n * FRAME_MS + ahead_ms);
-                let (mut frames, report) = exported(&archive, &stream, (at(0), at(39 * FRAME_MS)));
+                let (mut frames, report) =
+                    exported(&archive, &stream, TimeRange::new(at(0), at(39 * FRAME_MS)));
                 frames.sort_unstable();
                 frames.dedup();
                 assert_eq!(frames, Vec::from_iter(0..40), "{kind:?}, {gap:?}, {ahead_ms} ms");
@@ -179,7 +180,7 @@ fn footage_from_a_card_is_marked_with_its_time_error() {
     let (archive, stream) = (Archive::open(dir.path()).unwrap(), "door/main".parse().unwrap());
     record(&archive, &ledger(&stream, 1, OriginKind::Recorder), 0..9, |n| n * FRAME_MS);
     record(&archive, &ledger(&stream, 2, OriginKind::Card), 8..16, |n| n * FRAME_MS);
-    let range = (at(0), at(5000));
+    let range = TimeRange::new(at(0), at(5000));
     let (_, text) = played(&archive, &stream, range);
     let count = |words: &str| text.matches(words).count();
     assert_eq!((count(",card until"), count("X-TIME-ERROR-US=400000")), (1, 1), "{text}");

@@ -3,14 +3,13 @@
 //! It reads what an archive has, so the cause doesn't matter, nor who has recorded it.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 use std::time::Duration;
 
 use api::status::FootageOutsideHours;
 use archive::ArchiveReader;
 use timeline::condensed_history;
 use timeline::coverage::RecordedSegment;
-use wire::{OriginKind, SiteId, StreamId, UnixMicros};
+use wire::{OriginKind, SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::settings::Schedule;
 
@@ -43,15 +42,14 @@ pub fn find(
     let mut recorders = BTreeSet::new();
     for stream in &streams {
         let Some(HoursSince { schedule, since }) = hours_of(stream.camera()) else { continue };
-        let judged = (since + DELIVERY_TIME).max(now - REPORTED_FOR)..now;
+        let judged = TimeRange::new((since + DELIVERY_TIME).max(now - REPORTED_FOR), now);
         if judged.is_empty() {
             continue;
         }
-        let pauses = schedule.pauses(&judged);
-        for (recorder, recorded) in recordings(archive, (site, stream), &judged)? {
+        let pauses = schedule.pauses(judged);
+        for (recorder, recorded) in recordings(archive, (site, stream), judged)? {
             let forbidden = pauses.iter().map(|pause| {
-                let inner = pause.start + BORDER..pause.end - BORDER;
-                overlap(&overlap(&inner, &judged), &recorded)
+                TimeRange::new(pause.start + BORDER, pause.end - BORDER).cut_to(judged).cut_to(recorded)
             });
             for part in forbidden.filter(|part| !part.is_empty()) {
                 let all = found.get_or_insert_with(|| FootageOutsideHours {
@@ -79,31 +77,35 @@ pub fn find(
 fn recordings(
     archive: &ArchiveReader,
     stream: (&SiteId, &StreamId),
-    period: &Range<UnixMicros>,
-) -> archive::Result<Vec<(&'static str, Range<UnixMicros>)>> {
+    period: TimeRange,
+) -> archive::Result<Vec<(&'static str, TimeRange)>> {
     let stored_in = |range| -> archive::Result<Vec<RecordedSegment>> {
         let all = condensed_history(archive, stream, range)?.recordings;
         Ok(all.into_iter().filter(|one| !one.gone).collect())
     };
     let doubted = archive.doubted_footage(stream);
     let mut found = Vec::new();
-    for one in stored_in((period.start, period.end))? {
-        let mut parts = Vec::from([one.start..one.end]);
-        for (from, to) in doubted.iter().filter(|it| it.origin == one.ledger.origin).map(|it| it.stored) {
-            let around =
-                |part: Range<UnixMicros>| [part.start..part.end.min(from), part.start.max(to)..part.end];
+    for one in stored_in(period)? {
+        let mut parts = Vec::from([TimeRange::new(one.start, one.end)]);
+        for misdated in doubted.iter().filter(|it| it.origin == one.ledger.origin).map(|it| it.stored) {
+            let around = |part: TimeRange| {
+                [
+                    TimeRange::new(part.start, part.end.min(misdated.start)),
+                    TimeRange::new(part.start.max(misdated.end), part.end),
+                ]
+            };
             parts = parts.into_iter().flat_map(around).filter(|part| !part.is_empty()).collect();
         }
         found.extend(parts.into_iter().map(|part| (recorder_of(&one), part)));
     }
     for misdated in &doubted {
-        let stored = misdated.stored_within((period.start, period.end));
-        let Some(((from, to), error_us)) = stored.zip(misdated.error_us()) else { continue };
+        let stored = misdated.stored_within(period);
+        let Some((stored, error_us)) = stored.zip(misdated.error_us()) else { continue };
         let true_time = |at: UnixMicros| UnixMicros(at.0.saturating_sub(error_us));
-        for one in stored_in((from, to))?.iter().filter(|one| one.ledger.origin == misdated.origin) {
+        for one in stored_in(stored)?.iter().filter(|one| one.ledger.origin == misdated.origin) {
             found.push((
                 "a recorder with a wrong clock",
-                true_time(one.start.max(from))..true_time(one.end.min(to)),
+                TimeRange::new(true_time(one.start.max(stored.start)), true_time(one.end.min(stored.end))),
             ));
         }
     }
@@ -117,10 +119,6 @@ fn recorder_of(recording: &RecordedSegment) -> &'static str {
         OriginKind::Recorder if recording.by_site => "the site's recorder",
         OriginKind::Recorder => "a standby",
     }
-}
-
-fn overlap(one: &Range<UnixMicros>, other: &Range<UnixMicros>) -> Range<UnixMicros> {
-    one.start.max(other.start)..one.end.min(other.end)
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::fetches::Amount;
 use wire::proto::Tombstone;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginKind, RangeSet, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, Seq, SiteId, StreamId, TimeRange};
 
 use archive::{ArchiveReader, LedgerRecord, Result, StoredEntry};
 use timeline::coverage::Losses;
@@ -30,29 +30,30 @@ pub struct Availability {
 pub fn availability(
     archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
-    (from, to): (UnixMicros, UnixMicros),
+    range: TimeRange,
     losses: &Losses,
 ) -> Result<Availability> {
     // An entry about a deletion doesn't begin later than the deleted footage, but may be in an earlier
     // piece.
     let mut found = Availability::default();
     // The range may end in the future.
-    let to = to.min(wire::clock::wall() + AHEAD);
-    let mut freed = freed_and_pruned(archive, (site, stream), (from, to))?;
-    for (origin, extent) in archive.extents((site, stream), (from, to))? {
+    let range = TimeRange::new(range.start, range.end.min(wire::clock::wall() + AHEAD));
+    let mut freed = freed_and_pruned(archive, (site, stream), range)?;
+    for (origin, extent) in archive.extents((site, stream), range)? {
         if extent.pruned && origin.kind() != OriginKind::Partner {
-            let Amount { segments, bytes } = extent.amount_within(from, to);
+            let Amount { segments, bytes } = extent.amount_within(range);
             found.gone.segments = found.gone.segments.saturating_add(segments).min(CLAIMED_MAX);
             found.gone.bytes = found.gone.bytes.saturating_add(bytes).min(CLAIMED_MAX);
         }
     }
-    archive.query_in_chunks((site, stream), (from, to), |piece| {
+    archive.query_in_chunks((site, stream), range, |piece| {
         note_freed(archive, &piece, &mut freed);
-        let is_copy = |one: &&StoredEntry| one.ledger.origin.kind() == OriginKind::Partner && !one.held;
+        let is_copy = |one: &&StoredEntry| one.ledger.origin.kind() == OriginKind::Partner && !one.present;
         let others = piece.iter().filter(|one| !is_copy(one));
         others.clone().for_each(|one| take(archive, one, &freed, losses, &mut found));
         // A partner's copy only counts where nothing else is to be had.
-        let is_lost = |one: &StoredEntry| one.gone || (!one.held && losses.runs.contains(&one.ledger.origin));
+        let is_lost =
+            |one: &StoredEntry| one.gone || (!one.present && losses.runs.contains(&one.ledger.origin));
         let covered: RangeSet =
             others.filter(|one| one.entry.segment().is_some() && !is_lost(one)).map(micros).collect();
         let needed =
@@ -60,10 +61,9 @@ pub fn availability(
         needed.filter_map(|one| one.entry.segment()).for_each(|segment| found.at_site += segment.bytes);
     })?;
     for misdated in archive.doubted_footage((site, stream)) {
-        let Some(stored) = misdated.stored_within((from, to)) else { continue };
-        let is_new = |one: &&StoredEntry| {
-            misdated.contains(one.ledger.origin, one.seq) && (one.end <= from || one.start >= to)
-        };
+        let Some(stored) = misdated.stored_within(range) else { continue };
+        let is_new =
+            |one: &&StoredEntry| misdated.contains(one.ledger.origin, one.seq) && !one.time().overlaps(range);
         archive.query_in_chunks((site, stream), stored, |piece| {
             piece.iter().filter(is_new).for_each(|one| take(archive, one, &freed, losses, &mut found));
         })?;
@@ -83,13 +83,13 @@ pub struct Whereabouts {
 pub fn locate_segments(
     archive: &ArchiveReader,
     stream: (&SiteId, &StreamId),
-    (from, to): (UnixMicros, UnixMicros),
+    range: TimeRange,
     losses: &Losses,
     mut visit: impl FnMut(&StoredEntry, std::ops::Range<u64>, Whereabouts),
 ) -> Result<()> {
-    let to = to.min(wire::clock::wall() + AHEAD);
-    let mut freed = freed_and_pruned(archive, stream, (from, to))?;
-    archive.query_in_chunks(stream, (from, to), |piece| {
+    let range = TimeRange::new(range.start, range.end.min(wire::clock::wall() + AHEAD));
+    let mut freed = freed_and_pruned(archive, stream, range)?;
+    archive.query_in_chunks(stream, range, |piece| {
         note_freed(archive, &piece, &mut freed);
         for one in piece.iter().filter(|one| one.entry.segment().is_some()) {
             if let Some(found) = whereabouts(archive, one, &freed, losses) {
@@ -133,9 +133,10 @@ fn whereabouts(
     let is_freed = freed.iter().any(|(of, seqs)| *of == one.ledger && seqs.contains(one.seq.0));
     let is_lost = losses.runs.contains(&one.ledger.origin);
     let to_come = !is_gone(&record, one.seq);
-    let at_site = record.is_recorded_by_site() && !is_freed && !is_lost && (one.held || to_come);
+    let at_site = record.is_recorded_by_site() && !is_freed && !is_lost && (one.present || to_come);
     // Footage recorded by another hub machine counts as being at the hub.
-    let at_hub = one.held || (!record.host.is_empty() && to_come) || record.elsewhere().contains(one.seq.0);
+    let at_hub =
+        one.present || (!record.host.is_empty() && to_come) || record.elsewhere().contains(one.seq.0);
     Some(Whereabouts { at_hub, at_site })
 }
 
@@ -152,9 +153,9 @@ type Freed = Vec<(LedgerId, RangeSet)>;
 fn freed_and_pruned(
     archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
-    (from, to): (UnixMicros, UnixMicros),
+    range: TimeRange,
 ) -> Result<Freed> {
-    let pruned = archive.pruned_deletions(site, stream, from..to)?;
+    let pruned = archive.pruned_deletions(site, stream, range)?;
     Ok(pruned.iter().filter_map(|(writer, gone)| freed_at_site(archive, writer, gone)).collect())
 }
 

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use wire::proto::entry::Kind;
 use wire::proto::{self, ClockSetting};
-use wire::{SegmentNumber, UnixMicros};
+use wire::{SegmentNumber, TimeRange, UnixMicros};
 
 use super::plan::{DeletionRules, Hold, RetentionPolicy};
 use super::tests::{RUN, for_room, keeper, now};
@@ -53,8 +53,7 @@ fn worker(archive: &Archive, held: Option<Range<i64>>) -> RetentionWorker {
     let hold = |held: Range<i64>| Hold {
         site: site(),
         cameras: Default::default(),
-        from: UnixMicros(held.start * S),
-        to: UnixMicros(held.end * S),
+        time: TimeRange::from_micros(held.start * S, held.end * S),
         until: UnixMicros::MAX,
         reason: String::new(),
     };
@@ -94,7 +93,7 @@ fn a_hold_keeps_misdated_footage_under_both_times_and_not_in_between() {
         with_archive(|archive| {
             record_unchecked(archive, 1, BOOT, 0..4);
             confirm(archive, RUN, 5000, 5100, &[]);
-            let range = (UnixMicros(held.start * S), UnixMicros(held.end * S));
+            let range = TimeRange::from_micros(held.start * S, held.end * S);
             let found =
                 availability(archive, (&site(), &ledger(1).stream), range, &Losses::default()).unwrap();
             assert_eq!(usize::try_from(found.at_hub.segments), Ok(kept), "{held:?}");

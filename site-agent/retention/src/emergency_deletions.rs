@@ -3,7 +3,7 @@
 
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{OriginKind, RangeSet, UnixMicros, proto};
+use wire::{OriginKind, RangeSet, TimeRange, UnixMicros, proto};
 
 use super::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use super::{Holds, RetentionWorker};
@@ -20,7 +20,7 @@ pub fn allows_emergency_deletion(
 ) -> bool {
     let holds = holds.lock_for_step();
     let camera = CameraKey::of(&file.site, &file.ledger);
-    let keeps = |hold: &super::plan::Hold| hold.keeps(None, &camera, file.start, file.end);
+    let keeps = |hold: &super::plan::Hold| hold.keeps(None, &camera, TimeRange::new(file.start, file.end));
     // Without the index it isn't known which files are around events.
     let may_be_owed = rules.withheld.replicate(&file.ledger.stream) == wire::ReplicationMode::Events;
     let is_copy = file.ledger.origin.kind() == OriginKind::Partner;

@@ -7,7 +7,7 @@ use std::{fs, iter};
 
 use wire::clock::TrustedTime;
 use wire::proto::GapCause;
-use wire::{RangeSet, SegmentNumber, Seq, UnixMicros};
+use wire::{RangeSet, SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::erasure::Erasure;
 use super::plan::{DeletionRules, Hold, RetentionPolicy};
@@ -29,7 +29,7 @@ fn at(seconds: i64) -> UnixMicros {
 
 fn hold(from: i64, to: i64) -> Hold {
     let (from, to, until) = (at(from), at(to), UnixMicros::MAX);
-    Hold { site: site(), cameras: [].into(), from, to, until, reason: String::new() }
+    Hold { site: site(), cameras: [].into(), time: TimeRange::new(from, to), until, reason: String::new() }
 }
 
 /// Segment n is from 10 n s to 10 n + 4 s, and an event with a text of its own is in each.
@@ -117,7 +117,7 @@ impl Scene {
 
     /// The seconds of the events, on which searches, marks and the list of entries must agree.
     fn found(&self) -> Vec<i64> {
-        let search = EventSearch::within(at(0), at(100_000));
+        let search = EventSearch::within(TimeRange::new(at(0), at(100_000)));
         let found = self.archive.search_events(&site(), &search).unwrap();
         let found: Vec<_> = found.iter().rev().map(|event| event.start_us.0 / 1_000_000).collect();
         let marks = |step| {
@@ -132,7 +132,7 @@ impl Scene {
                 .collect::<Vec<_>>()
         };
         assert_eq!((&marks(Duration::ZERO), marks(DAY).first()), (&found, found.first()));
-        let range = (at(0), at(100_000));
+        let range = TimeRange::new(at(0), at(100_000));
         let query = EventQuery { stream: ledger(1).stream, range, kind: String::new(), limit: 99 };
         let listed = OtherArchives::default().events(&self.archive, &site(), &query).unwrap();
         assert_eq!(listed.events.len(), found.len());

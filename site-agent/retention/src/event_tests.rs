@@ -2,7 +2,7 @@
 
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{Seq, proto};
+use wire::{Seq, TimeRange, proto};
 
 use super::plan::RetentionPolicy;
 use super::*;
@@ -33,7 +33,13 @@ fn happen(archive: &VaultArchive, seconds: i64) {
 
 fn hold(from: i64, to: i64) -> Hold {
     let (from, to, until) = (at(from), at(to), UnixMicros::MAX);
-    Hold { site: site(), cameras: BTreeSet::new(), from, to, until, reason: String::new() }
+    Hold {
+        site: site(),
+        cameras: BTreeSet::new(),
+        time: TimeRange::new(from, to),
+        until,
+        reason: String::new(),
+    }
 }
 
 /// Runs retention until it has nothing to do.
@@ -61,7 +67,8 @@ fn holding(all: &[Hold]) -> Holds {
 
 /// The times of the events, on which searches, marks and the list of entries must agree.
 fn left(archive: &VaultArchive) -> Vec<i64> {
-    let (search, seconds) = (EventSearch::within(at(0), at(100_000)), |at: UnixMicros| at.0 / 1_000_000);
+    let (search, seconds) =
+        (EventSearch::within(TimeRange::new(at(0), at(100_000))), |at: UnixMicros| at.0 / 1_000_000);
     let by_text = EventSearch { text: Some("receipt".to_owned()), ..search.clone() };
     let found = archive.search_events(&site(), &by_text).unwrap();
     let found: Vec<_> = found.iter().rev().map(|event| seconds(event.start_us)).collect();
@@ -70,8 +77,12 @@ fn left(archive: &VaultArchive) -> Vec<i64> {
         .unwrap();
     let marks = marks.iter().flat_map(|camera| &camera.marks);
     assert_eq!(marks.map(|mark| seconds(mark.from_us)).collect::<Vec<_>>(), found);
-    let query =
-        EventQuery { stream: ledger(1).stream, range: (at(0), at(100_000)), kind: String::new(), limit: 99 };
+    let query = EventQuery {
+        stream: ledger(1).stream,
+        range: TimeRange::new(at(0), at(100_000)),
+        kind: String::new(),
+        limit: 99,
+    };
     assert_eq!(OtherArchives::default().events(archive, &site(), &query).unwrap().events.len(), found.len());
     found
 }
@@ -92,7 +103,10 @@ fn old_events_go_without_any_footage_unless_a_hold_keeps_them() {
 
     retain(&archive, RetentionPolicy { age_max: Some(Duration::ZERO), ..policy }, holding(&[]), at_site());
     assert_eq!(left(&archive), [0; 0]);
-    let search = EventSearch { text: Some("receipt".to_owned()), ..EventSearch::within(at(0), at(100_000)) };
+    let search = EventSearch {
+        text: Some("receipt".to_owned()),
+        ..EventSearch::within(TimeRange::new(at(0), at(100_000)))
+    };
     let (_, read) = read_counts::measure(|| archive.search_events(&site(), &search).unwrap());
     assert_eq!(read.rows, 1, "only the camera's own row is left");
     assert_eq!(archive.ledger(&ledger(1)).unwrap().next, 22, "the entries stay");

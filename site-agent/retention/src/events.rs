@@ -14,7 +14,7 @@ use std::time::Instant;
 
 use wire::clock::TrustedTime;
 use wire::proto::GapCause;
-use wire::{LedgerId, RangeSet, Seq, UnixMicros};
+use wire::{LedgerId, RangeSet, Seq, TimeRange, UnixMicros};
 
 use super::Now;
 use super::plan::{CameraKey, DeletionRules};
@@ -100,14 +100,14 @@ impl ExpiryContext<'_> {
     ) -> Result<RangeSet> {
         let mut expired = self.without_footage(key, begin, place)?;
         if let Some((age, now)) = self.rules.longest_age(key).zip(self.now.trusted) {
-            expired.insert(micros(UnixMicros(0), now.get() - age));
+            expired.insert(micros_before(now.get() - age));
         }
         for hold in
             self.rules.holds.iter().filter(|hold| hold.is_in_force(self.now.trusted) && hold.is_of(key))
         {
-            expired.remove(micros(hold.from, hold.to));
+            expired.remove(micros(hold.time));
         }
-        expired.remove(micros(UnixMicros(0), begin));
+        expired.remove(micros_before(begin));
         Ok(expired)
     }
 
@@ -131,18 +131,20 @@ impl ExpiryContext<'_> {
         let (mut deleted, mut expired) = (RangeSet::new(), RangeSet::new());
         let (mut segments, mut ends_of_salvage) = (BTreeMap::<LedgerId, Vec<Extent>>::new(), Vec::new());
         for stream in streams {
-            for (origin, extent) in self.archive.extents((&camera.site, stream), (begin, UnixMicros::MAX))? {
+            for (origin, extent) in
+                self.archive.extents((&camera.site, stream), TimeRange::new(begin, UnixMicros::MAX))?
+            {
                 let ledger = LedgerId { origin, stream: stream.clone() };
                 // Footage of a clock that was ahead says nothing about the events to come.
                 let is_past = extent.end() <= self.now.trusted.map_or(self.now.wall, TrustedTime::get);
                 match &extent.kind {
                     Some(ExtentKind::Segments(_)) => segments.entry(ledger).or_default().push(extent),
                     Some(ExtentKind::Deletion(gone)) if is_past && is_by_retention(gone.cause()) => {
-                        deleted.insert(micros(extent.start(), extent.end()));
+                        deleted.insert(micros(extent.time()));
                         // A site deletes what came back from the hub first, however new it is.
                         let of = LedgerId::from_proto(gone.ledger.as_ref()).ok();
                         let is_own = |ledger: &LedgerId| deletes_here.get(ledger) == Some(&true);
-                        let before = micros(UnixMicros(0), extent.end());
+                        let before = micros_before(extent.end());
                         match (is_own(&ledger), self.is_vault, of.as_ref().is_some_and(is_own)) {
                             (true, true, true) => ends_of_salvage.push(before.end),
                             (true, true, false) | (true, false, true) => expired.insert(before),
@@ -158,7 +160,7 @@ impl ExpiryContext<'_> {
         for (ledger, extents) in &segments {
             let gone = self.archive.ledger(ledger).as_ref().map(gone_everywhere).unwrap_or_default();
             for extent in extents {
-                let time = micros(extent.start(), extent.end());
+                let time = micros(extent.time());
                 if time.start < until {
                     recorded.insert(time);
                     self.add_present(&mut present, (ledger, extent), &gone)?;
@@ -192,21 +194,17 @@ impl ExpiryContext<'_> {
                 true => Some(extent.end()),
                 false => self.first_segment(ledger, seqs.rev())?.map(|time| time.end),
             };
-            present.insert(micros(start, end.unwrap_or(start)));
+            present.insert(micros(TimeRange::new(start, end.unwrap_or(start))));
         }
         Ok(())
     }
 
-    fn first_segment(
-        &self,
-        ledger: &LedgerId,
-        seqs: impl Iterator<Item = u64>,
-    ) -> Result<Option<Range<UnixMicros>>> {
+    fn first_segment(&self, ledger: &LedgerId, seqs: impl Iterator<Item = u64>) -> Result<Option<TimeRange>> {
         for seq in seqs {
             if let Some(segment) =
                 self.archive.entry(ledger, Seq(seq))?.as_ref().and_then(|entry| entry.segment())
             {
-                return Ok(Some(UnixMicros(segment.start_us)..UnixMicros(segment.end_us)));
+                return Ok(Some(TimeRange::from_micros(segment.start_us, segment.end_us)));
             }
         }
         Ok(None)
@@ -221,6 +219,11 @@ fn is_by_retention(cause: GapCause) -> bool {
     matches!(cause, GapCause::Expired | GapCause::LostBeforeReplication)
 }
 
-pub(crate) fn micros(from: UnixMicros, to: UnixMicros) -> Range<u64> {
-    from.0.max(0).unsigned_abs()..to.0.max(from.0).max(0).unsigned_abs()
+pub(crate) fn micros(time: TimeRange) -> Range<u64> {
+    time.start.0.max(0).unsigned_abs()..time.end.0.max(time.start.0).max(0).unsigned_abs()
+}
+
+/// Returns the microseconds from 1970 up to `end`.
+fn micros_before(end: UnixMicros) -> Range<u64> {
+    micros(TimeRange::new(UnixMicros(0), end))
 }

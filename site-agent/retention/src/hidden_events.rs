@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use wire::{RangeSet, UnixMicros};
+use wire::{RangeSet, TimeRange, UnixMicros};
 
 use super::events::{DeletedWhere, ExpiryContext, micros};
 use super::plan::{CameraKey, DeletionRules};
@@ -47,9 +47,9 @@ pub(crate) fn recorded(archive: &ArchiveReader, camera: &CameraKey, begin: UnixM
     });
     let mut times = RangeSet::new();
     for stream in BTreeSet::from_iter(streams) {
-        for (_, extent) in archive.extents((&camera.site, &stream), (begin, UnixMicros::MAX))? {
+        for (_, extent) in archive.extents((&camera.site, &stream), TimeRange::new(begin, UnixMicros::MAX))? {
             if matches!(extent.kind, Some(ExtentKind::Segments(_))) {
-                times.insert(micros(extent.start(), extent.end()));
+                times.insert(micros(extent.time()));
             }
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::plan::{CameraKey, Hold};
 use archive::{ArchiveReader, Result};
@@ -173,8 +173,8 @@ fn kept(archive: &ArchiveReader, holds: &[Hold]) -> Result<KeptBytes> {
         // One without a start stands in for holds that can't be read, and has no range to measure.
         let of = holds
             .iter()
-            .filter(|hold| hold.is_of(&camera) && hold.from > UnixMicros::MIN)
-            .map(|hold| (hold.from, hold.to));
+            .filter(|hold| hold.is_of(&camera) && hold.time.start > UnixMicros::MIN)
+            .map(|hold| hold.time);
         let mut ranges = Vec::from_iter(of);
         let doubted = if ranges.is_empty() { Vec::new() } else { archive.doubted_footage((&site, &stream)) };
         for range in ranges.clone() {
@@ -189,13 +189,13 @@ fn kept(archive: &ArchiveReader, holds: &[Hold]) -> Result<KeptBytes> {
 }
 
 /// Merges overlapping ranges.
-fn merged(mut ranges: Vec<(UnixMicros, UnixMicros)>) -> Vec<(UnixMicros, UnixMicros)> {
+fn merged(mut ranges: Vec<TimeRange>) -> Vec<TimeRange> {
     ranges.sort_unstable();
-    let mut merged: Vec<(UnixMicros, UnixMicros)> = Vec::new();
-    for (from, to) in ranges {
+    let mut merged: Vec<TimeRange> = Vec::new();
+    for range in ranges {
         match merged.last_mut() {
-            Some(last) if from <= last.1 => last.1 = last.1.max(to),
-            _ => merged.push((from, to)),
+            Some(last) if range.start <= last.end => *last = last.hull(range),
+            _ => merged.push(range),
         }
     }
     merged
@@ -205,14 +205,14 @@ fn merged(mut ranges: Vec<(UnixMicros, UnixMicros)>) -> Vec<(UnixMicros, UnixMic
 fn held_bytes(
     archive: &ArchiveReader,
     (camera, stream): (&CameraKey, &StreamId),
-    (from, to): (UnixMicros, UnixMicros),
+    range: TimeRange,
 ) -> Result<u64> {
     let mut bytes = 0;
     // A hold may end far in the future.
-    let to = to.min(wire::clock::wall() + AHEAD);
-    archive.query_in_chunks((&camera.site, stream), (from, to), |piece| {
-        let held = piece.iter().filter(|one| one.held).filter_map(|one| one.entry.segment());
-        bytes += held.map(|segment| segment.bytes).sum::<u64>();
+    let range = TimeRange::new(range.start, range.end.min(wire::clock::wall() + AHEAD));
+    archive.query_in_chunks((&camera.site, stream), range, |piece| {
+        let present = piece.iter().filter(|one| one.present).filter_map(|one| one.entry.segment());
+        bytes += present.map(|segment| segment.bytes).sum::<u64>();
     })?;
     Ok(bytes)
 }
@@ -223,8 +223,8 @@ mod tests {
 
     #[test]
     fn overlapping_hold_ranges_are_merged() {
-        let ranges = [(5, 9), (0, 3), (2, 4), (9, 12)].map(|(from, to)| (UnixMicros(from), UnixMicros(to)));
-        let expected = [(0, 4), (5, 12)].map(|(from, to)| (UnixMicros(from), UnixMicros(to)));
+        let ranges = [(5, 9), (0, 3), (2, 4), (9, 12)].map(|(from, to)| TimeRange::from_micros(from, to));
+        let expected = [(0, 4), (5, 12)].map(|(from, to)| TimeRange::from_micros(from, to));
         assert_eq!(merged(ranges.to_vec()), expected);
     }
 }

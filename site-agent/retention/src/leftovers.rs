@@ -7,14 +7,13 @@
 //! | any other there, `index-damaged-N`, a journal file that can't be read | all cameras, likewise |
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 
 use wire::clock::TrustedTime;
 use wire::proto::GapCause;
-use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::events::{DeletedWhere, ExpiryContext, micros};
 use super::hidden_events::recorded;
@@ -41,7 +40,7 @@ pub(crate) fn delete_expired(
         after = Some((last.ledger.clone(), last.seq));
         outcome = outcome.and(Judge::with(archive, settings, now, |judge| {
             for one in damaged.iter().filter(|one| !archive.is_on_missing_disk(one)) {
-                let time = UnixMicros(one.segment.start_us)..UnixMicros(one.segment.end_us);
+                let time = TimeRange::from_micros(one.segment.start_us, one.segment.end_us);
                 // Its file waits in `media/` for a copy that may never come. This moves it to `discarded/`.
                 if judge.has_expired(&judge.camera(&one.ledger)?, time)? {
                     record_as_lost(archive, settings.writer, one, GapCause::Corrupt)?;
@@ -104,7 +103,9 @@ impl Judge<'_> {
             Some(ledger) => {
                 let time = match self.time_of_segment(&ledger, &name)? {
                     Some(time) => time,
-                    None => BEGINNING..self.last_written(path, Some(&ledger)).map_err(failed)?,
+                    None => {
+                        TimeRange::new(BEGINNING, self.last_written(path, Some(&ledger)).map_err(failed)?)
+                    }
                 };
                 self.has_expired(&self.camera(&ledger)?, time)?
             }
@@ -135,13 +136,13 @@ impl Judge<'_> {
     }
 
     /// Of a pruned segment, only the time of those around it is known.
-    fn time_of_segment(&self, ledger: &LedgerId, name: &str) -> Result<Option<Range<UnixMicros>>> {
+    fn time_of_segment(&self, ledger: &LedgerId, name: &str) -> Result<Option<TimeRange>> {
         let number = name.rsplit('_').next().and_then(|file| layout::parse_segment_number(Path::new(file)));
         let Some(number @ SegmentNumber(wanted)) = number else { return Ok(None) };
         if let Some(seq) = self.archive.seq_of(ledger, number)?
             && let Some(segment) = self.archive.entry(ledger, seq)?.as_ref().and_then(|entry| entry.segment())
         {
-            return Ok(Some(UnixMicros(segment.start_us)..UnixMicros(segment.end_us)));
+            return Ok(Some(TimeRange::from_micros(segment.start_us, segment.end_us)));
         }
         // A file from `open/` never had an entry, and may have been begun long after the segment before it.
         if !name.starts_with("media_") {
@@ -156,7 +157,7 @@ impl Judge<'_> {
         let spans = self.archive.pruned_spans(
             &self.camera(ledger)?.site,
             &ledger.stream,
-            BEGINNING..UnixMicros::MAX,
+            TimeRange::new(BEGINNING, UnixMicros::MAX),
         )?;
         // Spans count the entries between segments too, so several may seem to have it. The last is the one.
         Ok(spans.into_iter().filter(may_have_it).max_by_key(|span| span.seqs.start).map(|span| span.time))
@@ -182,14 +183,14 @@ impl Judge<'_> {
         Ok(written.max(rebuilt.unwrap_or(written)))
     }
 
-    fn has_expired(&mut self, camera: &CameraKey, time: Range<UnixMicros>) -> Result<bool> {
+    fn has_expired(&mut self, camera: &CameraKey, time: TimeRange) -> Result<bool> {
         if !self.expired.contains_key(camera) {
             let Self { archive, rules, now, is_vault, .. } = *self;
             let now = Now { wall: now.get(), trusted: Some(now) };
             let context = ExpiryContext { archive, rules, now, is_vault };
             self.expired.insert(camera.clone(), context.expired(camera, BEGINNING, DeletedWhere::Here)?);
         }
-        let time = micros(time.start, time.end);
+        let time = micros(time);
         Ok(self.expired[camera].contains_all(time.start..time.end.max(time.start + 1)))
     }
 
@@ -197,7 +198,7 @@ impl Judge<'_> {
         let streams = self.archive.streams();
         // Also the holds on cameras that a rebuilt index doesn't know.
         let is_held =
-            self.rules.holds.iter().any(|hold| hold.from < until && hold.is_in_force(Some(self.now)));
+            self.rules.holds.iter().any(|hold| hold.time.start < until && hold.is_in_force(Some(self.now)));
         if is_held || streams.is_empty() {
             return Ok(false);
         }
@@ -213,7 +214,7 @@ impl Judge<'_> {
                 let Some(last) = recorded.iter().next_back() else { continue };
                 until = until.min(BEGINNING + Duration::from_micros(last.end));
             }
-            if !self.has_expired(&camera, BEGINNING..until)? {
+            if !self.has_expired(&camera, TimeRange::new(BEGINNING, until))? {
                 return Ok(false);
             }
         }

@@ -47,7 +47,7 @@ use std::time::Duration;
 use service::workers::{Thread, Worker, Workers};
 use wire::clock::TrustedTime;
 use wire::proto::GapCause;
-use wire::{LedgerId, OriginId, RangeSet, SiteId, UnixMicros};
+use wire::{LedgerId, OriginId, RangeSet, SiteId, TimeRange, UnixMicros};
 
 use archive::disks::FIRST;
 use archive::{
@@ -443,7 +443,7 @@ struct DeletionGroup {
     site: SiteId,
     cause: GapCause,
     seqs: RangeSet,
-    span: (UnixMicros, UnixMicros),
+    span: TimeRange,
     bytes: u64,
     count: usize,
 }
@@ -454,14 +454,14 @@ fn groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec
     for segment in segments {
         let cause = plan::tombstone_cause(rules, &segment);
         let key = (segment.ledger.clone(), i32::from(cause));
-        let known = last.get(&key).and_then(|at| groups.get_mut(*at)).filter(|group| {
-            let (start, end) = (group.span.0.min(segment.start), group.span.1.max(segment.end));
-            end.since(start) <= TOMBSTONE_SPAN_MAX
-        });
+        let known = last
+            .get(&key)
+            .and_then(|at| groups.get_mut(*at))
+            .filter(|group| group.span.hull(segment.time).duration() <= TOMBSTONE_SPAN_MAX);
         let seqs = segment.from.0..segment.seq.0 + 1;
         if let Some(group) = known {
             group.seqs.insert(seqs);
-            group.span = (group.span.0.min(segment.start), group.span.1.max(segment.end));
+            group.span = group.span.hull(segment.time);
             group.bytes += segment.bytes;
             group.count += 1;
         } else {
@@ -471,7 +471,7 @@ fn groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec
                 site: segment.camera.site,
                 cause,
                 seqs: seqs.into(),
-                span: (segment.start, segment.end),
+                span: segment.time,
                 bytes: segment.bytes,
                 count: 1,
             });

@@ -14,7 +14,7 @@ use std::time::Duration;
 use wire::clock::TrustedTime;
 use wire::expiry::{self, Fate, Footage, HeldPeriod, Limits};
 use wire::proto::GapCause;
-use wire::{LedgerId, OriginKind, SegmentNumber, Seq, SiteId, StreamPolicies, UnixMicros};
+use wire::{LedgerId, OriginKind, SegmentNumber, Seq, SiteId, StreamPolicies, TimeRange, UnixMicros};
 
 use super::prunable::PruningRules;
 use archive::DiskNumber;
@@ -70,8 +70,7 @@ pub struct Hold {
     pub site: SiteId,
     /// If empty, all cameras.
     pub cameras: BTreeSet<String>,
-    pub from: UnixMicros,
-    pub to: UnixMicros,
+    pub time: TimeRange,
     /// When the hold expires.
     pub until: UnixMicros,
     pub reason: String,
@@ -79,15 +78,9 @@ pub struct Hold {
 
 impl Hold {
     /// Does it apply to this footage at `now`?
-    pub fn keeps(
-        &self,
-        now: Option<TrustedTime>,
-        camera: &CameraKey,
-        start: UnixMicros,
-        end: UnixMicros,
-    ) -> bool {
-        let period = HeldPeriod { from: self.from, to: self.to, until: self.until };
-        self.is_of(camera) && expiry::is_held((start, end), [period], now)
+    pub fn keeps(&self, now: Option<TrustedTime>, camera: &CameraKey, time: TimeRange) -> bool {
+        let period = HeldPeriod { time: self.time, until: self.until };
+        self.is_of(camera) && expiry::is_held(time, [period], now)
     }
 
     pub fn is_in_force(&self, now: Option<TrustedTime>) -> bool {
@@ -156,8 +149,7 @@ impl DeletionRules {
 
     /// For a segment that no hold keeps.
     pub(crate) fn judge(&self, segment: &Segment, camera_bytes: u64, now: Option<TrustedTime>) -> Fate {
-        let Segment { start, end, other_time, .. } = *segment;
-        let footage = Footage { start, end, other_time, camera_bytes };
+        let footage = Footage { time: segment.time, other_time: segment.other_time, camera_bytes };
         expiry::judge(footage, self.limits(&segment.camera, is_copy(segment)), [], now)
     }
 
@@ -187,14 +179,8 @@ impl DeletionRules {
     }
 
     /// Is this under a hold?
-    pub fn keeps(
-        &self,
-        now: Option<TrustedTime>,
-        camera: &CameraKey,
-        start: UnixMicros,
-        end: UnixMicros,
-    ) -> bool {
-        self.holds.iter().any(|hold| hold.keeps(now, camera, start, end))
+    pub fn keeps(&self, now: Option<TrustedTime>, camera: &CameraKey, time: TimeRange) -> bool {
+        self.holds.iter().any(|hold| hold.keeps(now, camera, time))
     }
 
     /// The same for footage that may have [another time](Footage::other_time).
@@ -202,13 +188,10 @@ impl DeletionRules {
         &self,
         now: Option<TrustedTime>,
         camera: &CameraKey,
-        stored: (UnixMicros, UnixMicros),
-        other_time: Option<(UnixMicros, UnixMicros)>,
+        stored: TimeRange,
+        other_time: Option<TimeRange>,
     ) -> bool {
-        [Some(stored), other_time]
-            .into_iter()
-            .flatten()
-            .any(|(start, end)| self.keeps(now, camera, start, end))
+        [Some(stored), other_time].into_iter().flatten().any(|time| self.keeps(now, camera, time))
     }
 }
 
@@ -220,10 +203,9 @@ pub struct Segment {
     /// See [`archive::StoredSegment::from`].
     pub from: Seq,
     pub camera: CameraKey,
-    pub start: UnixMicros,
-    pub end: UnixMicros,
+    pub time: TimeRange,
     /// See [`Footage::other_time`].
-    pub other_time: Option<(UnixMicros, UnixMicros)>,
+    pub other_time: Option<TimeRange>,
     pub bytes: u64,
     /// Has the hub acknowledged it, or doesn't it need it?
     pub acked: bool,
@@ -322,7 +304,7 @@ pub fn plan(
     mut segments: Vec<Segment>,
     most: usize,
 ) -> DeletionPlan {
-    segments.retain(|one| !rules.keeps_either(state.now, &one.camera, (one.start, one.end), one.other_time));
+    segments.retain(|one| !rules.keeps_either(state.now, &one.camera, one.time, one.other_time));
     segments.sort_by(|a, b| (a.age, &a.ledger, a.seq).cmp(&(b.age, &b.ledger, b.seq)));
     let mut step = Step { rules, state, freed: vec![None; segments.len()], order: Vec::new(), most };
     step.too_old(&segments);

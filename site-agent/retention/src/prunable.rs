@@ -98,7 +98,7 @@ impl Candidates {
         let mut until = mark.map_or(0, |mark| mark.next).min(record.events_indexed);
         let mut gone = mark.map(|mark| RangeSet::from_proto(&mark.gone_ranges)).unwrap_or_default();
         gone = gone.intersection(&record.gone());
-        for needed in [record.held(), record.damaged(), record.elsewhere()] {
+        for needed in [record.present(), record.damaged(), record.elsewhere()] {
             gone = gone.difference(&needed);
         }
         if rules.owed.contains(record) {

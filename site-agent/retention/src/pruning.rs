@@ -9,7 +9,7 @@ use wire::clock::TrustedTime;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
-use wire::{LedgerId, SegmentNumber, Seq, UnixMicros};
+use wire::{LedgerId, SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::plan::{CameraKey, DeletionRules};
 use super::prunable::{Candidates, EntryFacts, PruningRules, Verdict, is_due};
@@ -149,8 +149,8 @@ impl FactsReader<'_> {
 
     fn facts(&mut self, seq: Seq, entry: &Entry) -> Result<EntryFacts> {
         let PruningContext { archive, rules, now, .. } = *self.context;
-        let (start, end) = span_of(entry).unwrap_or((entry.at(), entry.at()));
-        let under_hold = rules.keeps(Some(now), &self.camera, start, end);
+        let time = span_of(entry).unwrap_or(TimeRange::new(entry.at(), entry.at()));
+        let under_hold = rules.keeps(Some(now), &self.camera, time);
         if let Some(segment) = entry.segment() {
             let awaits_deletion = archive.awaits_deletion(self.ledger, seq, SegmentNumber(segment.number))?;
             return Ok(EntryFacts::Segment { under_hold, awaits_deletion });
@@ -160,7 +160,7 @@ impl FactsReader<'_> {
         }
         Ok(match archive.is_event_indexed(&self.camera.site, self.ledger, entry)? {
             Some(is_indexed) => EntryFacts::TypedEvent { under_hold, is_indexed },
-            None => EntryFacts::Other { under_hold, has_expired: self.has_expired(end)? },
+            None => EntryFacts::Other { under_hold, has_expired: self.has_expired(time.end)? },
         })
     }
 
@@ -173,7 +173,7 @@ impl FactsReader<'_> {
         }
         if self.deleted_until.is_none() {
             let (stream, mut until) = (&self.ledger.stream, UnixMicros::MIN);
-            for (_, extent) in archive.extents((&self.camera.site, stream), (end, now))? {
+            for (_, extent) in archive.extents((&self.camera.site, stream), TimeRange::new(end, now))? {
                 let Some(ExtentKind::Deletion(deleted)) = &extent.kind else { continue };
                 // A site deletes what came back from the hub first, however new it is. And what a site has deleted, a
                 // vault may keep for much longer.

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use wire::holds::{Digest, check_limits, version};
-use wire::{SiteId, UnixMicros, proto};
+use wire::{SiteId, TimeRange, UnixMicros, proto};
 
 use crate::Holds;
 use crate::plan::Hold;
@@ -170,15 +170,15 @@ impl SiteHolds {
                 return self.obeyed.suspend(reason);
             }
             // The machine's own footage can still be deleted.
-            let (site, from, to) = (self.site.clone(), UnixMicros::MIN, UnixMicros::MAX);
-            let everything = Hold { site, cameras: [].into(), from, to, until: to, reason };
+            let site = self.site.clone();
+            let everything =
+                Hold { site, cameras: [].into(), time: TimeRange::ALL, until: UnixMicros::MAX, reason };
             return self.obeyed.set_for_copy(&self.site, vec![everything]);
         }
         let hold = |row: AgentHold| Hold {
             site: self.site.clone(),
             cameras: row.cameras.into_iter().collect(),
-            from: row.from_us,
-            to: row.to_us,
+            time: TimeRange::new(row.from_us, row.to_us),
             until: row.until_us,
             reason: row.reason,
         };

@@ -125,7 +125,7 @@ impl Survey {
     pub(crate) fn oldest(&self) -> Option<UnixMicros> {
         let windows =
             self.disks.iter().flat_map(|disk| (0..2).flat_map(move |kind| self.windows(*disk, kind)));
-        let begins = |one: &Segment| one.other_time.map_or(one.start, |(start, _)| start.min(one.start));
+        let begins = |one: &Segment| one.other_time.map_or(one.time, |other| other.hull(one.time)).start;
         windows.flat_map(|window| &window.segments).map(begins).min()
     }
 
@@ -202,7 +202,7 @@ fn candidates(look: &SurveyContext<'_>, ledger: &LedgerId, record: &LedgerRecord
             record.stored().difference(&record.evicted()).difference(&look.archive.pinned(ledger)),
             record.stored(),
         ),
-        false => (record.held(), record.acked()),
+        false => (record.present(), record.acked()),
     }
 }
 
@@ -254,16 +254,14 @@ fn window(
     let (mut found_kept, mut found_elsewhere) = (RangeSet::new(), RangeSet::new());
     let elsewhere = passed.elsewhere.entry(disk).or_default();
     let several = look.disks.len() > 1;
-    let other_time = |on_disk: &StoredSegment| {
-        dating.other_time(on_disk.seq.0..on_disk.seq.0 + 1, (on_disk.start, on_disk.end))
-    };
+    let other_time =
+        |on_disk: &StoredSegment| dating.other_time(on_disk.seq.0..on_disk.seq.0 + 1, on_disk.time());
     let wanted = |on_disk: &StoredSegment| {
         if several && look.archive.disk_number(ledger, on_disk.number)? != disk {
             found_elsewhere.insert_one(on_disk.seq.0);
             return Ok(false);
         }
-        let keeps =
-            look.rules.keeps_either(look.now, &camera, (on_disk.start, on_disk.end), other_time(on_disk));
+        let keeps = look.rules.keeps_either(look.now, &camera, on_disk.time(), other_time(on_disk));
         if keeps {
             found_kept.insert_one(on_disk.seq.0);
         }
@@ -284,8 +282,8 @@ fn window(
         let other_time = other_time(&on_disk);
         latest = latest.max(match other_time {
             // It has no age yet, but is older than what its run has recorded since the clock was set.
-            Some((_, UnixMicros::MAX)) if current => record.opened(),
-            Some((_, end)) => end,
+            Some(other) if current && other.end == UnixMicros::MAX => record.opened(),
+            Some(other) => other.end,
             None => on_disk.end,
         });
         Segment {
@@ -293,8 +291,7 @@ fn window(
             seq: on_disk.seq,
             from: on_disk.from,
             camera: camera.clone(),
-            start: on_disk.start,
-            end: on_disk.end,
+            time: on_disk.time(),
             other_time,
             bytes: on_disk.bytes,
             acked,

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use wire::proto::entry::Kind;
-use wire::{RangeSet, ReplicationMode, SegmentNumber, Seq};
+use wire::{RangeSet, ReplicationMode, SegmentNumber, Seq, TimeRange};
 
 use super::plan::{Hold, RetentionPolicy, UnackedPolicy, Watermarks};
 use super::*;
@@ -65,9 +65,15 @@ fn files(dir: &Path) -> usize {
 fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
     let (from, to) = (UnixMicros(at_s * 1_000_000), UnixMicros(at_s * 1_000_000 + 1));
     let present = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
-    let spans = timeline(archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), (from, to), present)
-        .unwrap()
-        .spans;
+    let spans = timeline(
+        archive,
+        &NoUnfinishedSegments,
+        (&site(), &ledger(1).stream),
+        TimeRange::new(from, to),
+        present,
+    )
+    .unwrap()
+    .spans;
     match &spans[0].what {
         SpanKind::Gap { cause, .. } => Some(*cause),
         SpanKind::Recorded { .. } => None,
@@ -192,7 +198,7 @@ fn a_crash_leaves_files_that_the_next_step_deletes() {
     assert_eq!((report.segments, report.orphans), (1, 3), "gone, and not deleted yet");
 
     let archive = Archive::open(dir.path()).unwrap();
-    assert!(archive.holds(&ledger(1), Seq(3)) && !archive.holds(&ledger(1), Seq(2)));
+    assert!(archive.is_present(&ledger(1), Seq(3)) && !archive.is_present(&ledger(1), Seq(2)));
     std::fs::remove_file(archive.segment_path(&ledger(1), SegmentNumber(1)).unwrap()).unwrap();
     assert_eq!(archive.delete_freed_files(2).unwrap(), 2);
     drop(archive);
@@ -308,7 +314,7 @@ fn the_oldest_segments_across_all_ledgers_are_deleted_first() {
     }
     assert_eq!(freed, 70, "not more than is needed, in {steps} steps");
     for (at, (number, run)) in expected.into_iter().enumerate() {
-        let held = archive.holds(&ledger(run), seq_of(number, run));
+        let held = archive.is_present(&ledger(run), seq_of(number, run));
         assert_eq!(held, at >= 70, "run {run}, segment {number}, the {at}th in age");
     }
 }
@@ -328,7 +334,7 @@ fn footage_around_an_event_is_deleted_after_the_rest_and_counts_as_lost() {
     keeper.settings.rules = Arc::new(move || rules.clone());
     for second in [100, 101] {
         assert_eq!(keeper.step(&now(second), &[(0, 999)].into()).unwrap(), 1);
-        assert!(archive.holds(&ledger(RUN), first));
+        assert!(archive.is_present(&ledger(RUN), first));
     }
     assert_eq!(keeper.status.snapshot().lost_segments, 0);
     assert_eq!(keeper.step(&now(102), &[(0, 999)].into()).unwrap(), 1);
@@ -373,7 +379,7 @@ fn tombstones_tell_the_vault_which_footage_will_not_arrive() {
         VaultChange::Entries { site: site(), ledger: ledger(RUN), first: Seq(0), entries, receipts: vec![] };
     vault.submit_blocking(take).unwrap();
     let known = vault.ledger(&ledger(RUN)).unwrap();
-    assert_eq!((known.gone(), known.held()), (RangeSet::from(0..1), RangeSet::from(3..4)));
+    assert_eq!((known.gone(), known.present()), (RangeSet::from(0..1), RangeSet::from(3..4)));
     assert_eq!(cause_at(&vault, 1), Some(GapCause::LostBeforeReplication));
     // Its parts may all have been on their way.
     let file = vault.dir().join("incoming/x.mp4");
@@ -392,8 +398,7 @@ fn hold(from_s: i64, to_s: i64) -> Hold {
     Hold {
         site: site(),
         cameras: [ledger(1).stream.camera().to_owned()].into(),
-        from: second(from_s),
-        to: second(to_s),
+        time: TimeRange::new(second(from_s), second(to_s)),
         until: second(5000),
         reason: "theft".into(),
     }
@@ -474,9 +479,9 @@ fn a_hold_is_obeyed_once_it_is_set() {
     let stepping =
         std::thread::spawn(move || while keeper.step(&now(4000), &[(0, 0)].into()).unwrap() > 0 {});
     holds.set(vec![hold(0, 100_000)]);
-    let held = archive.ledger(&ledger(RUN)).unwrap().held();
+    let held = archive.ledger(&ledger(RUN)).unwrap().present();
     stepping.join().unwrap();
-    assert_eq!(archive.ledger(&ledger(RUN)).unwrap().held(), held);
+    assert_eq!(archive.ledger(&ledger(RUN)).unwrap().present(), held);
 }
 
 #[test]
@@ -498,8 +503,13 @@ fn availability_of_a_range_is_reported_for_each_side() {
     std::fs::write(&file, segment(&ledger(RUN), 0).0.concat()).unwrap();
     vault.submit_blocking(ArchiveChange::Bytes { ledger: ledger(RUN), seq: Seq(0), file }).unwrap();
     let found = || {
-        availability(&vault, (&site(), &ledger(RUN).stream), (second(0), second(25)), &Default::default())
-            .unwrap()
+        availability(
+            &vault,
+            (&site(), &ledger(RUN).stream),
+            TimeRange::new(second(0), second(25)),
+            &Default::default(),
+        )
+        .unwrap()
     };
     let amount = |seqs: &[u64]| api::fetches::Amount {
         segments: seqs.len() as u64,

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, TimeRange, UnixMicros, proto};
 
 use super::RetentionWorker;
 use super::context::{SurveyContext, Window};
@@ -114,7 +114,9 @@ fn read_oldest(
         };
         let mut files = segment_files::oldest_files(&dir, (&unread.site, ledger), WINDOW, wanted)?;
         let more = files.len() == WINDOW;
-        let kept = |file: &mut SegmentFile| look.rules.keeps(look.now, &camera, file.start, file.end);
+        let kept = |file: &mut SegmentFile| {
+            look.rules.keeps(look.now, &camera, TimeRange::new(file.start, file.end))
+        };
         let kept: Vec<_> = files.extract_if(.., kept).map(|file| file.number.0).collect();
         kept.into_iter().for_each(|number| unread.passed.insert_one(number));
         if !files.is_empty() || !more {
@@ -129,8 +131,7 @@ fn read_oldest(
             ledger: file.ledger,
             seq: Seq(0),
             from: Seq(0),
-            start: file.start,
-            end: file.end,
+            time: TimeRange::new(file.start, file.end),
             other_time: None,
             bytes: file.bytes,
             acked: false,
@@ -177,12 +178,13 @@ impl RetentionWorker {
     fn gone(&self, segment: &Segment, at: UnixMicros) -> Result<ArchiveChange> {
         let ledger =
             self.settings.writer.ledger_about(&self.archive, &segment.camera.site, &segment.ledger, at)?;
-        let end = self.path_of(segment).and_then(|path| segment_files::end_of(&path)).unwrap_or(segment.end);
+        let end =
+            self.path_of(segment).and_then(|path| segment_files::end_of(&path)).unwrap_or(segment.time.end);
         let gone = proto::Tombstone {
             ledger: Some(segment.ledger.to_proto()),
             seqs: Vec::new(),
             cause: plan::tombstone_cause(&self.rules, segment).into(),
-            start_us: segment.start.0,
+            start_us: segment.time.start.0,
             end_us: end.0,
         };
         Ok(ArchiveChange::Append { ledger, at, kind: Kind::Tombstone(gone), file: None })

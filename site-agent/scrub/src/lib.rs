@@ -3,7 +3,7 @@
 //!
 //! [`plan`], which is pure, decides how fast. This module runs it in a thread with idle priority, at sites
 //! and in vaults. Progress is stored in the index, so that it continues after a restart. Damaged segments
-//! don't count as held any more ([`ArchiveChange::Damaged`]), so another copy is requested; [`lost`] handles those
+//! don't count as present any more ([`ArchiveChange::Damaged`]), so another copy is requested; [`lost`] handles those
 //! for which there is none.
 //!
 //! While a commit is waiting, it pauses as far as the period allows.
@@ -142,16 +142,16 @@ impl Scrubber {
 
     /// Also tells the status whether the period can be kept.
     fn read_rate(&self) -> Option<ReadRate> {
-        let (held, sizes) = (self.archive.stored_bytes(), sizes(&self.archive.disks().in_use()));
+        let (present, sizes) = (self.archive.stored_bytes(), sizes(&self.archive.disks().in_use()));
         let rate_max = pace::rate_max(self.settings.rules.rate_max, &sizes);
         let rules = ScrubRules { rate_max, ..self.settings.rules };
-        let pace = plan::read_rate(&rules, &self.progress, wire::clock::wall(), held);
+        let pace = plan::read_rate(&rules, &self.progress, wire::clock::wall(), present);
         let measured = self.speed.latest();
         let late = pace.is_some_and(|pace| pace.is_late_at(measured));
         if self.status.set_late(late) && late {
             tracing::warn!(
                 target: "archive::scrub",
-                held,
+                present,
                 rate_max,
                 measured,
                 "the scrub can't verify the whole archive within scrub_days: increase that setting"
@@ -254,7 +254,7 @@ impl Scrubber {
         Ok(())
     }
 
-    /// Missing files may be back, for example after a disk was reconnected. Intact ones count as held
+    /// Missing files may be back, for example after a disk was reconnected. Intact ones count as present
     /// again.
     fn look_again(&mut self) {
         if let Err(error) = self.back_in_place() {

@@ -211,18 +211,18 @@ pub fn read_rate(
     rules: &ScrubRules,
     progress: &ScrubProgress,
     now: UnixMicros,
-    held_bytes: u64,
+    present_bytes: u64,
 ) -> Option<ReadRate> {
     if progress.asked {
         return Some(ReadRate { rate: rules.rate_max, late: false, needed: 0.0 });
     }
-    let period = rules.period.filter(|_| held_bytes > 0)?;
+    let period = rules.period.filter(|_| present_bytes > 0)?;
     // If the clock was adjusted, scrubbing must neither stop nor read everything at once.
     let passed = now.since(UnixMicros(progress.began_us)).min(period);
     let time = (period - passed).max(period / 50).as_secs_f64();
-    let left = held_bytes.saturating_sub(progress.bytes) as f64 / time;
+    let left = present_bytes.saturating_sub(progress.bytes) as f64 / time;
     // Never slower than the average rate, or the end of a pass would take too long.
-    let wanted = left.max(held_bytes as f64 / period.as_secs_f64());
+    let wanted = left.max(present_bytes as f64 / period.as_secs_f64());
     Some(ReadRate { rate: wanted.min(rules.rate_max), late: wanted > rules.rate_max, needed: left })
 }
 
@@ -287,18 +287,18 @@ mod tests {
     #[test]
     fn a_delayed_pass_catches_up_within_the_rate_limit() {
         let mut progress = begun();
-        let held = 1_000 * SEGMENT;
-        let even = read_rate(&rules(), &progress, START, held).unwrap().rate;
-        let half = read_rate(&rules(), &progress, START + 15 * DAY, held).unwrap().rate;
+        let present = 1_000 * SEGMENT;
+        let even = read_rate(&rules(), &progress, START, present).unwrap().rate;
+        let half = read_rate(&rules(), &progress, START + 15 * DAY, present).unwrap().rate;
         assert!((half / even - 2.0).abs() < 0.01, "{even} {half}");
         // Long past the period, or with a clock that was set back.
-        let past = read_rate(&rules(), &progress, START + 300 * DAY, held).unwrap().rate;
+        let past = read_rate(&rules(), &progress, START + 300 * DAY, present).unwrap().rate;
         assert!((past / even - 50.0).abs() < 0.01, "{even} {past}");
-        assert_eq!(read_rate(&rules(), &progress, START - 300 * DAY, held).unwrap().rate, even);
+        assert_eq!(read_rate(&rules(), &progress, START - 300 * DAY, present).unwrap().rate, even);
         let much = read_rate(&rules(), &progress, START, 100_000_000_000_000).unwrap();
         assert_eq!((much.rate, much.late), (20e6, true));
         progress.begin(START, true);
-        assert_eq!(read_rate(&rules(), &progress, START, held).unwrap().rate, 20e6, "a person waits");
+        assert_eq!(read_rate(&rules(), &progress, START, present).unwrap().rate, 20e6, "a person waits");
     }
 
     #[test]

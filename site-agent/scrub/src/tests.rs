@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use service::metrics::Metrics;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{OriginId, SegmentNumber, UnixMicros, proto};
+use wire::{OriginId, SegmentNumber, TimeRange, UnixMicros, proto};
 
 use super::*;
 use archive::TombstoneDestination;
@@ -64,9 +64,15 @@ fn flip(path: &Path) {
 fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
     let (from, to) = (UnixMicros(at_s * 1_000_000), UnixMicros(at_s * 1_000_000 + 1));
     let present = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
-    let spans = timeline(archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), (from, to), present)
-        .unwrap()
-        .spans;
+    let spans = timeline(
+        archive,
+        &NoUnfinishedSegments,
+        (&site(), &ledger(1).stream),
+        TimeRange::new(from, to),
+        present,
+    )
+    .unwrap()
+    .spans;
     match &spans[0].what {
         SpanKind::Gap { cause, .. } => Some(*cause),
         SpanKind::Recorded { .. } => None,
@@ -78,7 +84,7 @@ fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
 fn damaged_segments_are_marked_and_repaired_by_an_intact_copy() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path());
-    let (held, bytes) = (archive.ledger(&ledger(1)).unwrap().held(), archive.stored_bytes());
+    let (present, bytes) = (archive.ledger(&ledger(1)).unwrap().present(), archive.stored_bytes());
     flip(&file(&archive, 1));
     std::fs::remove_file(file(&archive, 3)).unwrap();
     let mut scrub = scrubber(&archive, RepairSource::Hub);
@@ -86,7 +92,7 @@ fn damaged_segments_are_marked_and_repaired_by_an_intact_copy() {
     let totals = scrub.progress.totals;
     assert_eq!((totals.read_segments, totals.bad, totals.missing, totals.failing), (4, 1, 1, 0));
     let record = archive.ledger(&ledger(1)).unwrap();
-    assert_eq!((record.held().len(), record.damaged().len(), archive.damage_counts().wanted), (2, 2, 2));
+    assert_eq!((record.present().len(), record.damaged().len(), archive.damage_counts().wanted), (2, 2, 2));
     assert!(record.gone().is_empty(), "it is wanted, and not given up");
     assert!(archive.stored_bytes() < bytes);
     assert_eq!(
@@ -111,7 +117,7 @@ fn damaged_segments_are_marked_and_repaired_by_an_intact_copy() {
     }
     scrub.publish_progress();
     assert_eq!((archive.damage_counts().wanted, scrub.progress.totals.repaired), (0, 2));
-    assert_eq!((archive.ledger(&ledger(1)).unwrap().held(), archive.stored_bytes()), (held, bytes));
+    assert_eq!((archive.ledger(&ledger(1)).unwrap().present(), archive.stored_bytes()), (present, bytes));
     pass(&mut scrub);
     assert_eq!((scrub.progress.totals.bad, scrub.progress.totals.missing), (1, 1), "found once");
     drop((scrub, archive));

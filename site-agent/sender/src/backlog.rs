@@ -112,7 +112,7 @@ async fn missing_parts(
     // The hub asks a partner for whole backlogs, which must not get around the limit on those.
     let is_fetch = requested && !shared.source.is_partner_copy(ledger);
     let class = if is_fetch { TrafficClass::Fetch } else { TrafficClass::Backlog };
-    if !shared.source.archive.holds(ledger, seq) {
+    if !shared.source.archive.is_present(ledger, seq) {
         return Ok(Vec::new());
     }
     let entry = shared.source.entry(ledger, seq).await?;
@@ -262,7 +262,7 @@ fn read_parts(archive: &ArchiveReader, batch: &QueuedParts) -> Vec<proto::Part> 
     let QueuedParts { ledger, seq, segment, parts, .. } = batch;
     let report = |part: Option<u32>, error: ArchiveError| {
         // Otherwise it was deleted since it was planned.
-        if archive.holds(ledger, *seq) {
+        if archive.is_present(ledger, *seq) {
             tracing::error!(%ledger, %seq, part, %error, "can't read a segment that the hub is missing; skipping it");
         }
     };

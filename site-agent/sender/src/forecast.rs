@@ -139,9 +139,10 @@ impl Forecaster {
         let sizes = self.archive.map_ledgers(|ledger, record| {
             let stays = record.is_recorded_by_site() && policies.replicate(&ledger.stream).stays_at_site();
             // What is owed is backlog.
-            let unsent =
-                || record.held().difference(&record.acked()).difference(owed.entries.of(ledger)).len() as f64;
-            let share = if stays { unsent() / record.held().len().max(1) as f64 } else { 0.0 };
+            let unsent = || {
+                record.present().difference(&record.acked()).difference(owed.entries.of(ledger)).len() as f64
+            };
+            let share = if stays { unsent() / record.present().len().max(1) as f64 } else { 0.0 };
             (record.site == self.site.as_str())
                 .then_some((record.bytes, (record.bytes as f64 * share) as u64))
         });

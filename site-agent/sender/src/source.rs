@@ -124,14 +124,14 @@ impl ReplicationSource {
                 record.summary(ledger.clone())
             }
             kind if kind.withholds(record) => summary_of_copy(ledger, record, &RangeSet::new()),
-            RecorderKind::Others { .. } => summary_of_copy(ledger, record, &record.held()),
+            RecorderKind::Others { .. } => summary_of_copy(ledger, record, &record.present()),
         })
     }
 
     /// Ledgers with footage that the site has restored from the hub, for a hub that may have lost it since.
     pub(crate) fn restored_summaries(&self) -> Vec<LedgerSummary> {
         self.archive.map_site_ledgers(&self.site, |ledger, record| {
-            (record.restored && record.bytes > 0).then(|| summary_of_copy(ledger, record, &record.held()))
+            (record.restored && record.bytes > 0).then(|| summary_of_copy(ledger, record, &record.present()))
         })
     }
 

@@ -16,7 +16,7 @@ use retention::plan::{
 use sender::reconcile::link_schedule::LinkScheduleInterval;
 use sender::reconcile::plan::{BacklogInputs, PendingSegments, plan as forecast};
 use wire::proto::GapCause;
-use wire::{LedgerId, OriginId, Seq, SiteId, UnixMicros};
+use wire::{LedgerId, OriginId, Seq, SiteId, TimeRange, UnixMicros};
 
 const BEGAN: UnixMicros = UnixMicros(1_750_000_000_000_000);
 const STEP: Duration = Duration::from_secs(10);
@@ -47,8 +47,7 @@ fn hold() -> Hold {
     Hold {
         site: camera(0).site,
         cameras: BTreeSet::from([camera(0).id]),
-        from: BEGAN + Duration::from_secs(50 * 3600),
-        to: BEGAN + Duration::from_secs(52 * 3600),
+        time: TimeRange::new(BEGAN + Duration::from_secs(50 * 3600), BEGAN + Duration::from_secs(52 * 3600)),
         until: UnixMicros::MAX,
         reason: "the night that matters".to_owned(),
     }
@@ -95,8 +94,7 @@ impl Site {
             seq: Seq(step),
             from: Seq(step),
             camera,
-            start: end - STEP,
-            end,
+            time: TimeRange::new(end - STEP, end),
             other_time: None,
             bytes: SEGMENT_BYTES,
             acked: self.acked.contains(&(step, index)),
@@ -153,7 +151,11 @@ impl Site {
             (segment.seq.0, segment.ledger.stream.camera().trim_start_matches("till-").parse().unwrap());
         let end = end_of(name.0);
         assert!(
-            !hold().keeps(Some(wire::clock::TrustedTime::assumed(end)), &camera(name.1), end - STEP, end),
+            !hold().keeps(
+                Some(wire::clock::TrustedTime::assumed(end)),
+                &camera(name.1),
+                TimeRange::new(end - STEP, end)
+            ),
             "held footage was freed"
         );
         if self.acked.remove(&name) {
@@ -207,8 +209,8 @@ impl Site {
             priority: 100,
             scheduled: false,
             ended: false,
-            start: segment.start,
-            end: segment.end,
+            start: segment.time.start,
+            end: segment.time.end,
             bytes: segment.bytes,
             expires: None,
             is_held: Self::is_held(name),

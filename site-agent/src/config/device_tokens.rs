@@ -184,6 +184,8 @@ fn read_secret(key: &str, file: Option<Text>, example: &str, check: &mut Validat
 
 #[cfg(test)]
 mod tests {
+    use wire::TimeRange;
+
     use std::fs;
 
     use access::Right;
@@ -224,7 +226,7 @@ mod tests {
     fn a_watch_token_has_the_limits_of_its_section_and_is_reported_if_it_can_replay() {
         let site = SiteId::new("shop-1").unwrap();
         let now = wire::clock::wall();
-        let minute_ago = (now - std::time::Duration::from_secs(60), now);
+        let minute_ago = TimeRange::new(now - std::time::Duration::from_secs(60), now);
         // For the till and the office: whether it is watched live, and then whether it is replayed.
         for (limits, seen, replaying) in [
             ("", [Some(true), Some(true)], 1),

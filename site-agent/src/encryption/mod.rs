@@ -15,6 +15,7 @@ use service::secret_memory;
 use service::state_file::{StateFile, VersionedState};
 use service::workers::{Worker, Workers};
 use tokio::sync::watch;
+use wire::TimeRange;
 use wire::footage_key::RecoveryFingerprint;
 use wire::text::format_error_chain;
 
@@ -234,8 +235,9 @@ impl Encryption {
     }
 
     fn is_plain_held(&self, holds: &[AgentHold]) -> bool {
-        self.archive.footage_keys().has_plain(&self.config.now().site.id, |camera, (from, to)| {
-            let mut at_that_time = holds.iter().filter(|hold| hold.from_us < to && from < hold.to_us);
+        self.archive.footage_keys().has_plain(&self.config.now().site.id, |camera, time| {
+            let mut at_that_time =
+                holds.iter().filter(|hold| hold.from_us < time.end && time.start < hold.to_us);
             at_that_time.any(|hold| hold.cameras.is_empty() || hold.cameras.iter().any(|held| held == camera))
         })
     }

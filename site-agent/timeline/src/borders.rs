@@ -23,11 +23,11 @@ pub(crate) fn missed(all: &[StreamFacts]) -> Vec<Border> {
     let borders: BTreeSet<_> = losses.flat_map(borders_of).collect();
     let mut missed = BTreeSet::new();
     for facts in all {
-        let is_held: BTreeMap<_, _> =
-            facts.recordings.iter().map(|one| ((&one.ledger, one.seq.0), one.held)).collect();
+        let is_present: BTreeMap<_, _> =
+            facts.recordings.iter().map(|one| ((&one.ledger, one.seq.0), one.present)).collect();
         missed.extend(borders.iter().filter(|border| {
-            let around = is_held.range(..=**border).next_back();
-            around.is_some_and(|(first, held)| first.0 == border.0 && first.1 < border.1 && !held)
+            let around = is_present.range(..=**border).next_back();
+            around.is_some_and(|(first, present)| first.0 == border.0 && first.1 < border.1 && !present)
         }));
     }
     missed

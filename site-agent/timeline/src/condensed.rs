@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::footage::OtherDevicePeriod;
-use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, UnixMicros, proto};
+use wire::{
+    LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, TimeRange, UnixMicros, proto,
+};
 
 use super::writer::Writer;
 use crate::coverage::{GapEntry, PrunedFootage, RecordedSegment, StreamHistory, Tombstone};
@@ -26,7 +28,7 @@ pub(crate) struct Besides {
 pub(crate) fn read(
     archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
-    (from, to): (UnixMicros, UnixMicros),
+    range: TimeRange,
     borders: &[Border],
     history: &mut StreamHistory,
 ) -> Result<Besides> {
@@ -36,8 +38,8 @@ pub(crate) fn read(
             Some((ledger.origin, LedgerState::of(record)))
         }));
     let extents = match records.values().all(|record| record.has_extents) {
-        true => archive.extents((site, stream), (from, to))?,
-        false => archive.entries_as_extents((site, stream), (from, to))?,
+        true => archive.extents((site, stream), range)?,
+        false => archive.entries_as_extents((site, stream), range)?,
     };
     let mut footage: BTreeMap<OriginId, Vec<_>> = BTreeMap::new();
     let mut other_devices = Vec::new();
@@ -62,10 +64,10 @@ pub(crate) fn read(
         let seqs = record.damaged().union(&record.away());
         if !seqs.is_empty() {
             let (ledger, cause) = (ledger.clone(), proto::GapCause::Unspecified);
-            unreadable.push(Tombstone { ledger, seqs, start: from, end: to, cause });
+            unreadable.push(Tombstone { ledger, seqs, start: range.start, end: range.end, cause });
         }
         let mut splitter = ExtentSplitter { archive, ledger, record, boundaries, pruned: record.pruned() };
-        history.recordings.extend(splitter.split_all(&extents, (from, to))?);
+        history.recordings.extend(splitter.split_all(&extents, range)?);
     }
     let standbys = records.into_iter().filter(|(_, record)| record.by_standby).map(|(origin, _)| origin);
     Ok(Besides { standbys: standbys.collect(), unreadable, other_devices })
@@ -75,7 +77,7 @@ pub(crate) fn read(
 pub(crate) fn add_pruned(
     archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
     history: &mut StreamHistory,
 ) -> Result<()> {
     for (origin, extent) in archive.extents((site, stream), range)?.into_iter().filter(|(_, one)| one.pruned)
@@ -136,8 +138,9 @@ fn add(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerState, exte
 
 /// The entries whose state may differ from that of their predecessor.
 fn boundaries(ledger: &LedgerId, record: &LedgerRecord, history: &StreamHistory) -> BTreeSet<u64> {
-    let LedgerRecord { held_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges, .. } = record;
-    let states = [held_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges].into_iter().flatten();
+    let LedgerRecord { present_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges, .. } = record;
+    let states =
+        [present_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges].into_iter().flatten();
     let tombstones = history.gone.iter().chain(&history.gone_at_partner);
     let deleted = tombstones.filter(|one| one.ledger == *ledger).flat_map(|one| one.seqs.iter());
     let ranges = states.map(|range| range.start..range.end).chain(deleted);
@@ -166,7 +169,7 @@ impl ExtentSplitter<'_> {
     fn split_all(
         &mut self,
         extents: &[(SegmentNumber, Extent)],
-        range: (UnixMicros, UnixMicros),
+        range: TimeRange,
     ) -> Result<Vec<RecordedSegment>> {
         loop {
             let mut recordings = Vec::new();
@@ -187,7 +190,7 @@ impl ExtentSplitter<'_> {
         &self,
         extent: &Extent,
         first: SegmentNumber,
-        (from, to): (UnixMicros, UnixMicros),
+        range: TimeRange,
         recordings: &mut Vec<RecordedSegment>,
     ) -> Result<()> {
         for part in RangeSet::from(extent.seqs()).difference(&self.pruned).iter() {
@@ -205,13 +208,13 @@ impl ExtentSplitter<'_> {
             let part_end = last.flatten().map_or(extent.end(), |last| last.end);
             // The extent may have grown since the record was read.
             while let Some(SegmentAt { seq, number, start, .. }) =
-                next.filter(|next| next.seq.0 < self.record.next && next.start < to)
+                next.filter(|next| next.seq.0 < self.record.next && next.start < range.end)
             {
                 let boundary = self.boundaries.range(seq.0 + 1..).next();
                 next = boundary.map(|seq| self.first_segment(*seq..part.end)).transpose()?.flatten();
                 let end = next.map_or(part_end, |next| next.start);
-                if end > from || start >= from {
-                    recordings.push(self.recording(seq, number, (start, end)));
+                if end > range.start || start >= range.start {
+                    recordings.push(self.recording(seq, number, TimeRange::new(start, end)));
                 }
             }
         }
@@ -230,27 +233,22 @@ impl ExtentSplitter<'_> {
         Ok(None)
     }
 
-    fn recording(
-        &self,
-        seq: Seq,
-        segment: SegmentNumber,
-        (start, end): (UnixMicros, UnixMicros),
-    ) -> RecordedSegment {
+    fn recording(&self, seq: Seq, segment: SegmentNumber, time: TimeRange) -> RecordedSegment {
         let record = self.record;
-        let [held, damaged, gone] = [&record.held_ranges, &record.damaged_ranges, &record.gone_ranges]
+        let [present, damaged, gone] = [&record.present_ranges, &record.damaged_ranges, &record.gone_ranges]
             .map(|seqs| in_ranges(seqs, seq));
         RecordedSegment {
             ledger: self.ledger.clone(),
             seq,
             segment,
-            start,
-            end,
-            held,
+            start: time.start,
+            end: time.end,
+            present,
             damaged,
             gone,
             away: in_ranges(&record.away_ranges, seq),
             acked: in_ranges(&record.acked_ranges, seq),
-            missing: record.ended && !held && !damaged && !gone,
+            missing: record.ended && !present && !damaged && !gone,
             by_site: record.is_recorded_by_site(),
             // These only choose among recordings with the same state.
             received: None,

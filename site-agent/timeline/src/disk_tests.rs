@@ -7,7 +7,7 @@ use archive::fixtures::{append, check_disks, ledger, open_ledger, segment, site}
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{Archive, TombstoneDestination, record_as_lost};
 use wire::proto::entry::Kind;
-use wire::{OriginId, SegmentNumber, UnixMicros};
+use wire::{OriginId, SegmentNumber, TimeRange, UnixMicros};
 
 use crate::coverage::{GapCause, SpanKind};
 use crate::{TimelineContext, timeline};
@@ -29,7 +29,7 @@ fn footage_on_a_missing_disk_is_a_disk_lost_gap_also_once_it_is_written_off_and_
     append(&archive, &ledger, Kind::Segment(entry), Some(open.close())).unwrap();
     let cause = || {
         let context = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
-        let range = (UnixMicros(1_000_000), UnixMicros(1_000_001));
+        let range = TimeRange::from_micros(1_000_000, 1_000_001);
         let shown = timeline(&archive, &NoUnfinishedSegments, (&site(), &ledger.stream), range, context);
         match shown.unwrap().spans.remove(0).what {
             SpanKind::Gap { cause, .. } => Some(cause),

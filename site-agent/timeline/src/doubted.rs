@@ -6,12 +6,10 @@
 use std::cmp::Reverse;
 
 use wire::time::ClockOffset;
-use wire::{OriginId, Seq, UnixMicros};
+use wire::{OriginId, Seq, TimeRange, UnixMicros};
 
 use crate::coverage::{GapCause, GapEntry, Span, SpanKind};
 use archive::{DoubtedFootage, TrueTime};
-
-type Period = (UnixMicros, UnixMicros);
 
 /// Of the stretches in one timeline.
 pub(crate) const DOUBTED_MAX: usize = 1000;
@@ -21,7 +19,9 @@ const SAME_ERROR_US: u64 = 1_000_000;
 /// Gives the true time of measured footage the cause `clock`.
 pub(crate) fn explain_true_times(gaps: &mut Vec<GapEntry>, doubted: &[DoubtedFootage]) {
     for one in doubted {
-        let Some(((start, end), error_us)) = one.true_period().zip(one.error_us()) else { continue };
+        let Some((TimeRange { start, end }, error_us)) = one.true_period().zip(one.error_us()) else {
+            continue;
+        };
         let detail = format!(
             "the footage of this time has other timestamps, because the clock was {}; it plays at this time, and an export of just this time has it",
             ClockOffset(error_us)
@@ -46,7 +46,7 @@ pub(crate) fn one_of_each(mut all: Vec<DoubtedFootage>) -> Vec<DoubtedFootage> {
 #[derive(Clone, Debug)]
 pub struct MisdatedFootage {
     /// The stored times of what was recorded in the timeline's range.
-    pub stored: Period,
+    pub stored: TimeRange,
     /// The timeline shows nothing for some of its true time.
     pub fills_gap: bool,
     error_us: i64,
@@ -55,19 +55,19 @@ pub struct MisdatedFootage {
 
 impl MisdatedFootage {
     /// The first in a gap of `spans`, or else the first at all, with all that the same clock has recorded.
-    pub(crate) fn first(doubted: &[DoubtedFootage], spans: &[Span], range: Period) -> Option<Self> {
-        let first_error_within = |period: Period| {
+    pub(crate) fn first(doubted: &[DoubtedFootage], spans: &[Span], range: TimeRange) -> Option<Self> {
+        let first_error_within = |period: TimeRange| {
             let inside = doubted.iter().filter(|one| one.stored_within(period).is_some());
             inside.min_by_key(|one| one.true_period())?.error_us()
         };
         let mut gaps = spans.iter().filter(|span| matches!(span.what, SpanKind::Gap { .. }));
-        let in_gap = gaps.find_map(|gap| first_error_within((gap.start, gap.end)));
+        let in_gap = gaps.find_map(|gap| first_error_within(gap.time()));
         let error_us = in_gap.or_else(|| first_error_within(range))?;
         let is_same =
             |one: &&DoubtedFootage| one.error_us().is_some_and(|own| own.abs_diff(error_us) <= SAME_ERROR_US);
         let stretches = Vec::from_iter(doubted.iter().filter(is_same).cloned());
         let parts = stretches.iter().filter_map(|one| one.stored_within(range));
-        let stored = parts.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))?;
+        let stored = parts.reduce(TimeRange::hull)?;
         Some(Self { stored, fills_gap: in_gap.is_some(), error_us, stretches })
     }
 
@@ -80,9 +80,9 @@ impl MisdatedFootage {
         for gaps in spans.chunk_by(|one, next| is_gap(one) && is_gap(next)).filter(|run| is_gap(&run[0])) {
             let (mut from, to) = (gaps[0].start, gaps[gaps.len() - 1].end);
             for &(one, error_us) in &measured {
-                let Some(stored) = one.stored_within((from, to)) else { continue };
+                let Some(stored) = one.stored_within(TimeRange::new(from, to)) else { continue };
                 let part = Self { stored, fills_gap: true, error_us, stretches: vec![one.clone()] };
-                from = part.true_time(stored.1);
+                from = part.true_time(stored.end);
                 parts.push(part);
             }
         }

@@ -9,7 +9,7 @@ use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{
     LedgerId, OriginId, OriginKind, RangeSet, ReplicationMode, SegmentNumber, Seq, SiteId, StreamId,
-    UnixMicros,
+    TimeRange, UnixMicros,
 };
 
 use super::condensed::{self, Border};
@@ -86,7 +86,7 @@ pub(crate) enum Detail {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct FactsQuery {
     stream: StreamId,
-    pub(crate) range: (UnixMicros, UnixMicros),
+    pub(crate) range: TimeRange,
     pub(crate) detail: Detail,
     configured: bool,
     now: UnixMicros,
@@ -97,7 +97,7 @@ pub(crate) struct FactsQuery {
 impl FactsQuery {
     pub(crate) fn new(
         stream: &StreamId,
-        range: (UnixMicros, UnixMicros),
+        range: TimeRange,
         detail: Detail,
         context: &TimelineContext,
     ) -> Self {
@@ -138,7 +138,7 @@ pub(crate) struct StreamFacts {
 pub(crate) struct SegmentNote {
     pub(crate) ledger: LedgerId,
     pub(crate) seq: Seq,
-    pub(crate) frames_lost: Vec<(UnixMicros, UnixMicros)>,
+    pub(crate) frames_lost: Vec<TimeRange>,
     pub(crate) clock_offset_us: Option<i64>,
     /// Only of a card's.
     #[serde(default)]
@@ -182,8 +182,8 @@ impl StreamFacts {
                 condensed::add_pruned(archive, (site, stream), *range, &mut found)?;
                 facts.set_entries(found);
                 // If a segment's footage hasn't arrived completely, its available parts are used.
-                let held = facts.recordings.iter().filter(|one| one.held);
-                let committed: BTreeSet<_> = held.map(|one| (&one.ledger, one.segment)).collect();
+                let present = facts.recordings.iter().filter(|one| one.present);
+                let committed: BTreeSet<_> = present.map(|one| (&one.ledger, one.segment)).collect();
                 open.retain(|tail| !committed.contains(&(&tail.ledger, tail.segment)));
                 facts.standbys.extend(archive.map_stream_ledgers((site, stream), |ledger, record| {
                     record.is_recorded_by_standby().then_some(ledger.origin)
@@ -196,7 +196,8 @@ impl StreamFacts {
             // Its expiry may have been applied since it was read above.
             let was_stored = |one: &RecordedSegment| {
                 archive.ledger(&one.ledger).is_some_and(|record| {
-                    record.stored().contains(one.seq.0) || (one.held && record.expired().contains(one.seq.0))
+                    record.stored().contains(one.seq.0)
+                        || (one.present && record.expired().contains(one.seq.0))
                 })
             };
             facts.recordings.retain(|one| !was_stored(one));
@@ -214,7 +215,7 @@ impl StreamFacts {
         &mut self,
         archive: &archive::ArchiveReader,
         stream: (&SiteId, &StreamId),
-        range: (UnixMicros, UnixMicros),
+        range: TimeRange,
         borders: &[Border],
     ) -> Result<()> {
         let mut found = StreamHistory::default();
@@ -262,7 +263,7 @@ impl StreamFacts {
             // Those of two archives overlap in part. The timeline prefers the one with footage, but also a promise to a loss.
             Detail::Condensed => {
                 let unreadable = DeletedEntries::of(&merged.unreadable);
-                let is_promise = |one: &RecordedSegment| !one.held && !one.away && !one.damaged;
+                let is_promise = |one: &RecordedSegment| !one.present && !one.away && !one.damaged;
                 merged.recordings.retain(|one| !is_promise(one) || unreadable.causes(one).next().is_none());
             }
         }
@@ -278,7 +279,7 @@ fn one_of_each(recordings: Vec<RecordedSegment>) -> Vec<RecordedSegment> {
     for one in recordings {
         let known = by_entry.entry((one.ledger.clone(), one.seq)).or_insert_with(|| one.clone());
         let received = known.received.min(one.received);
-        let worth = |one: &RecordedSegment| (one.held, one.damaged && !one.away, one.away, !one.gone);
+        let worth = |one: &RecordedSegment| (one.present, one.damaged && !one.away, one.away, !one.gone);
         if worth(&one) > worth(known) {
             *known = one;
         }
@@ -330,7 +331,7 @@ fn own_copies(archive: &archive::ArchiveReader, stream: (&SiteId, &StreamId)) ->
 }
 
 fn take(known: &mut StreamHistory, own_copies: &BTreeSet<OriginId>, located: StoredEntry) {
-    let StoredEntry { ledger, seq, start, end, entry, held, damaged, away, acked, missing, gone, .. } =
+    let StoredEntry { ledger, seq, start, end, entry, present, damaged, away, acked, missing, gone, .. } =
         located;
     if let Some(segment) = entry.segment() {
         known.recordings.push(RecordedSegment {
@@ -339,7 +340,7 @@ fn take(known: &mut StreamHistory, own_copies: &BTreeSet<OriginId>, located: Sto
             segment: SegmentNumber(segment.number),
             start,
             end,
-            held,
+            present,
             damaged,
             away,
             acked,

@@ -3,7 +3,7 @@
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
-use wire::{LedgerId, OriginKind, RangeSet, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, TimeRange, UnixMicros};
 
 use super::*;
 use crate::coverage::{Viewpoint, cause_name, summary};
@@ -41,7 +41,7 @@ fn receive(archive: &VaultArchive, ledger: &LedgerId, kinds: Vec<Kind>) {
 /// Checks on the way that the overview says the same.
 fn read(archive: &VaultArchive, viewpoint: Viewpoint) -> Timeline {
     let context = TimelineContext { viewpoint, now: UnixMicros(1000 * S), ..TimelineContext::default() };
-    let (stream, range) = ((&site(), &ledger(1).stream), (UnixMicros(0), UnixMicros(60 * S)));
+    let (stream, range) = ((&site(), &ledger(1).stream), TimeRange::from_micros(0, 60 * S));
     let found = timeline(archive, &NoUnfinishedSegments, stream, range, context.clone()).unwrap();
     let runs = SiteRunIndex::of(archive, stream.0);
     let overview = overview(&runs, &NoUnfinishedSegments, stream, range, context).unwrap();
@@ -76,8 +76,9 @@ fn a_recorder_comes_before_a_partner_and_that_before_a_card() {
     let found = read(&archive, Viewpoint::Recorder);
     let kinds = [1, 11, 21, 31].map(|second| state_at(&found, second).1);
     assert_eq!(kinds, [OriginKind::Card, OriginKind::Partner, OriginKind::Recorder, OriginKind::Card]);
-    let errors =
-        [0, 10].map(|second| found.time_error_us(UnixMicros(second * S), UnixMicros((second + 4) * S)));
+    let errors = [0, 10].map(|second| {
+        found.time_error_us(TimeRange::new(UnixMicros(second * S), UnixMicros((second + 4) * S)))
+    });
     assert_eq!(errors, [Some(0), None]);
 }
 

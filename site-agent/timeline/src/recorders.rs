@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use media::proof::MIN_DURATION;
-use wire::{LedgerId, OriginId, OriginKind, Seq, UnixMicros};
+use wire::{LedgerId, OriginId, OriginKind, Seq, TimeRange, UnixMicros};
 
 use crate::coverage::{GapCause, GapEntry, PrunedFootage, RecordedSegment, SpanKind, StreamHistory};
 
@@ -38,14 +38,12 @@ struct RecordedPeriod {
 
 impl Recorders {
     /// In the order in which they begin.
-    pub(crate) fn runs(
-        &self,
-        known: &StreamHistory,
-        (from, to): (UnixMicros, UnixMicros),
-    ) -> Vec<RunFootage> {
+    pub(crate) fn runs(&self, known: &StreamHistory, range: TimeRange) -> Vec<RunFootage> {
         let mut runs: BTreeMap<OriginId, RunFootage> = BTreeMap::new();
-        for period in self.periods(known).filter(|period| period.start < to && period.end > from) {
-            let (origin, start, end) = (period.run, period.start.max(from), period.end.min(to));
+        for period in
+            self.periods(known).filter(|period| period.start < range.end && period.end > range.start)
+        {
+            let (origin, start, end) = (period.run, period.start.max(range.start), period.end.min(range.end));
             let is_standby = self.standbys.contains(&origin);
             let run = runs.entry(origin).or_insert(RunFootage {
                 origin,
@@ -60,7 +58,7 @@ impl Recorders {
             let Some(run) = runs.get_mut(&self.run_of(segment)) else { continue };
             // A run that was killed in its first segment may have no ledger here.
             run.is_standby |= self.standbys.contains(&segment.ledger.origin);
-            if run.own_segment.as_ref().is_none_or(|before| segment.held && !before.held) {
+            if run.own_segment.as_ref().is_none_or(|before| segment.present && !before.present) {
                 run.own_segment = Some(segment.clone());
             }
         }
@@ -92,7 +90,7 @@ impl Recorders {
             std::mem::take(recordings).into_iter().partition(|one| self.is_salvage(one));
         salvaged.retain(|part| {
             let contains_it =
-                |one: &RecordedSegment| one.held && one.start <= part.start && part.end <= one.end;
+                |one: &RecordedSegment| one.present && one.start <= part.start && part.end <= one.end;
             !own.iter().any(|one| contains_it(one) && self.run_of(one) == self.run_of(part))
         });
         *recordings = own;

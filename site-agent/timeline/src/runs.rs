@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::coverage::{ENTRY_DELAY_MAX, RecorderRun, RunEndReason, TAKEOVER_WITHIN};
 use archive::extent::ExtentKind;
@@ -99,16 +99,18 @@ impl<'a> SiteRunIndex<'a> {
     pub fn of_stream(
         &self,
         stream: &StreamId,
-        (from, to): (UnixMicros, UnixMicros),
+        range: TimeRange,
         configured: bool,
         now: UnixMicros,
     ) -> Result<RecorderRuns> {
         let mut ledgers: Vec<_> = self.ledgers.get(stream).into_iter().flatten().collect();
         // A takeover explains the time before it.
-        ledgers.retain(|ledger| ledger.opened < if ledger.by_site { to } else { to + TAKEOVER_WITHIN });
+        ledgers.retain(|ledger| {
+            ledger.opened < if ledger.by_site { range.end } else { range.end + TAKEOVER_WITHIN }
+        });
         let mut origins: BTreeSet<_> = ledgers.iter().map(|ledger| ledger.id.origin).collect();
         let (before, reaching): (Vec<_>, Vec<_>) =
-            ledgers.into_iter().partition(|ledger| ledger.ended && ledger.last < from);
+            ledgers.into_iter().partition(|ledger| ledger.ended && ledger.last < range.start);
         let mut runs = Vec::new();
         let mut add = |ledger: &Ledger| -> Result<bool> {
             let run = self.run(ledger, now)?;
@@ -138,7 +140,7 @@ impl<'a> SiteRunIndex<'a> {
         for (origin, run) in &self.own {
             // Some of its ledgers may have been rejected here.
             let may_record = configured && !run.ended;
-            let is_absent = run.opened < to && !may_record && !origins.contains(origin);
+            let is_absent = run.opened < range.end && !may_record && !origins.contains(origin);
             if is_absent && !self.crashed_while_starting(*origin, run)? {
                 without.push(run.opened);
             }
@@ -233,7 +235,7 @@ impl<'a> SiteRunIndex<'a> {
 
     /// Finds the end of the last segment or gap by its time, since an import can put thousands of events after it.
     fn recent_end(&self, ledger: &Ledger) -> Result<Option<UnixMicros>> {
-        let recent = (ledger.last - RECENT, ledger.last);
+        let recent = TimeRange::new(ledger.last - RECENT, ledger.last);
         let extents = self.archive.extents((&self.site, &ledger.id.stream), recent)?;
         let recorded = extents.iter().filter(|(origin, extent)| {
             *origin == ledger.id.origin && !matches!(extent.kind, Some(ExtentKind::Deletion(_)))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::footage::OtherDevicePeriod;
-use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, TimeRange};
 
 use crate::coverage::{
     RecordedSegment, RecordingCompleteness, RecordingOverlap, Span, SpanKind, StreamHistory, UnseenPeriod,
@@ -28,7 +28,7 @@ pub struct Timeline {
     /// Times for which the site's own recorder has two recordings.
     pub conflicts: Vec<RecordingOverlap>,
     /// Times at which frames of the camera were lost. The picture may be damaged until the next keyframe.
-    pub frames_lost: Vec<(UnixMicros, UnixMicros)>,
+    pub frames_lost: Vec<TimeRange>,
     /// How far the recording machine's clock was ahead of the times in the entries, if it was wrong.
     pub clock_offsets: BTreeMap<(LedgerId, Seq), i64>,
     hidden_bursts: Vec<RecordedSegment>,
@@ -39,7 +39,7 @@ pub struct Timeline {
 #[derive(Clone)]
 struct Basis {
     known: StreamHistory,
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
     unseen: Vec<UnseenPeriod>,
     recorders: Recorders,
     damage: Damage,
@@ -61,7 +61,7 @@ pub fn timeline(
     archive: &ArchiveReader,
     tails: &dyn UnfinishedSegments,
     (site, stream): (&SiteId, &StreamId),
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
     context: TimelineContext,
 ) -> Result<Timeline> {
     let query = FactsQuery::new(stream, range, Detail::Segments, &context);
@@ -73,7 +73,7 @@ pub fn timeline(
 pub fn condensed_history(
     archive: &ArchiveReader,
     stream: (&SiteId, &StreamId),
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
 ) -> Result<StreamHistory> {
     let mut history = StreamHistory::default();
     condensed::read(archive, stream, range, &[], &mut history)?;
@@ -84,7 +84,7 @@ impl Timeline {
     pub(crate) fn of(
         mut facts: StreamFacts,
         unseen: &[UnseenPeriod],
-        range: (UnixMicros, UnixMicros),
+        range: TimeRange,
         context: TimelineContext,
     ) -> Self {
         let (mut damage, mut clock_offsets) = (Damage::new(), BTreeMap::new());
@@ -109,12 +109,12 @@ impl Timeline {
     }
 
     fn calculate(basis: Basis, clock_offsets: BTreeMap<(LedgerId, Seq), i64>) -> Self {
-        let (known, (from, to)) = (&basis.known, basis.range);
-        let spans = mark_unseen(coverage_spans(known, from, to), &basis.unseen);
+        let known = &basis.known;
+        let spans = mark_unseen(coverage_spans(known, basis.range), &basis.unseen);
         let (bursts, hidden): (Vec<_>, Vec<_>) =
             hidden(known, &spans).into_iter().partition(|one| one.is_burst());
         let (hidden, hidden_bursts) = (hidden.len(), bursts.into_iter().cloned().collect());
-        let conflicts = conflicts(known, from, to);
+        let conflicts = conflicts(known, basis.range);
         let frames_lost = frames_lost(&basis.damage, &spans);
         Self { spans, hidden, conflicts, frames_lost, clock_offsets, hidden_bursts, basis }
     }
@@ -123,10 +123,9 @@ impl Timeline {
     pub(crate) fn with_gaps_filled_by(mut self, periods: &[UnseenPeriod]) -> Self {
         let gaps = || self.spans.iter().filter(|span| matches!(span.what, SpanKind::Gap { .. }));
         let in_gaps = periods.iter().flat_map(|period| {
-            let overlapping = gaps().filter(|gap| gap.start < period.end && period.start < gap.end);
+            let overlapping = gaps().filter(|gap| gap.start < period.time.end && period.time.start < gap.end);
             overlapping.map(|gap| UnseenPeriod {
-                start: gap.start.max(period.start),
-                end: gap.end.min(period.end),
+                time: gap.time().cut_to(period.time),
                 detail: period.detail.clone(),
             })
         });
@@ -180,9 +179,9 @@ impl Timeline {
         Self::calculate(basis, self.clock_offsets)
     }
 
-    /// By how much the times of a card's footage in `start..end` may be wrong. `None` if there is none.
-    pub fn time_error_us(&self, start: UnixMicros, end: UnixMicros) -> Option<u32> {
-        let spans = self.spans.iter().skip(self.spans.partition_point(|span| span.end <= start));
+    /// By how much the times of a card's footage in the range may be wrong. `None` if there is none.
+    pub fn time_error_us(&self, range: TimeRange) -> Option<u32> {
+        let spans = self.spans.iter().skip(self.spans.partition_point(|span| span.end <= range.start));
         let error = |span: &Span| match &span.what {
             SpanKind::Recorded { ledger, seq: Some(seq), .. }
             | SpanKind::Arriving { ledger, seq, .. }
@@ -191,7 +190,7 @@ impl Timeline {
             }
             _ => None,
         };
-        spans.take_while(|span| span.start < end).filter_map(error).max()
+        spans.take_while(|span| span.start < range.end).filter_map(error).max()
     }
 
     /// The spans, and an empty one for each segment whose frames all arrived at once and that another has displaced.
@@ -212,27 +211,25 @@ impl Timeline {
         let is_tail =
             |span: &&Span| matches!(span.what, SpanKind::Recorded { place: RecordingCompleteness::Tail, .. });
         let mut tails = self.spans.iter().filter(is_tail);
-        let period = tails.find_map(|tail| {
-            self.basis.unseen.iter().find(|period| period.start < tail.end && tail.start < period.end)
-        });
+        let period =
+            tails.find_map(|tail| self.basis.unseen.iter().find(|period| period.time.overlaps(tail.time())));
         period.map(|period| period.detail.as_str())
     }
 }
 
 /// Times at which frames were lost, by segment.
-type Damage = BTreeMap<(LedgerId, Seq), Vec<(UnixMicros, UnixMicros)>>;
+type Damage = BTreeMap<(LedgerId, Seq), Vec<TimeRange>>;
 
 /// The lost frames in footage that is shown. Adjacent times are merged.
-fn frames_lost(damage: &Damage, spans: &[Span]) -> Vec<(UnixMicros, UnixMicros)> {
-    let mut times: Vec<(UnixMicros, UnixMicros)> = Vec::new();
+fn frames_lost(damage: &Damage, spans: &[Span]) -> Vec<TimeRange> {
+    let mut times: Vec<TimeRange> = Vec::new();
     for span in spans {
         let SpanKind::Recorded { ledger, seq: Some(seq), .. } = &span.what else { continue };
-        for (start, end) in damage.get(&(ledger.clone(), *seq)).into_iter().flatten() {
-            let (start, end) = ((*start).max(span.start), (*end).min(span.end));
+        let lost = damage.get(&(ledger.clone(), *seq)).into_iter().flatten();
+        for time in lost.filter_map(|time| time.intersect(span.time())) {
             match times.last_mut() {
-                _ if start >= end => {}
-                Some(last) if last.1 >= start => last.1 = end,
-                _ => times.push((start, end)),
+                Some(last) if last.end >= time.start => last.end = time.end,
+                _ => times.push(time),
             }
         }
     }
@@ -247,5 +244,5 @@ fn hidden<'a>(known: &'a StreamHistory, spans: &[Span]) -> Vec<&'a RecordedSegme
             _ => None,
         })
         .collect();
-    known.recordings.iter().filter(|one| one.held && !shown.contains(&(&one.ledger, one.seq))).collect()
+    known.recordings.iter().filter(|one| one.present && !shown.contains(&(&one.ledger, one.seq))).collect()
 }

@@ -27,7 +27,7 @@ pub(crate) fn apply(input: &[u8]) -> bool {
         is_accepted &= done.is_ok();
     }
     for (ledger, record) in archive.ledgers() {
-        assert_eq!(record.stored(), record.held());
+        assert_eq!(record.stored(), record.present());
         for segment in archive.stored_segments(&ledger, &record.stored(), usize::MAX).unwrap() {
             assert!(!archive.packs_of(&ledger, segment.seq).unwrap().is_empty());
         }

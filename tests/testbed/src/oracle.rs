@@ -16,7 +16,7 @@ use media::read::segment_frames;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use wire::proto::entry::Kind;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 /// SHA-256.
 pub type Hash = [u8; 32];
@@ -77,8 +77,8 @@ pub fn read_log(file: &Path) -> anyhow::Result<Vec<Sent>> {
 /// Reads all frames of a stream from an open archive.
 pub fn read_open_archive(archive: &Archive, site: &SiteId, stream: &StreamId) -> anyhow::Result<Recorded> {
     let mut recorded = Recorded::default();
-    for located in archive.query(site, stream, UnixMicros(0), UnixMicros::MAX)? {
-        if let Some(segment) = located.entry.segment().filter(|_| located.held) {
+    for located in archive.query(site, stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))? {
+        if let Some(segment) = located.entry.segment().filter(|_| located.present) {
             let file = archive.reader(&located.ledger, segment)?.whole()?;
             recorded.add_segment(segment, &file)?;
         } else if let Some(Kind::Gap(_) | Kind::Tombstone(_)) = located.entry.kind() {
@@ -95,7 +95,7 @@ pub fn restoring_spans(
     site: &SiteId,
     stream: &StreamId,
 ) -> anyhow::Result<Vec<(UnixMicros, UnixMicros)>> {
-    let stored = archive.query(site, stream, UnixMicros(0), UnixMicros::MAX)?;
+    let stored = archive.query(site, stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))?;
     let restoring =
         stored.iter().filter(|stored| stored.missing && !stored.by_site && stored.entry.segment().is_some());
     Ok(restoring.map(|stored| (stored.start, stored.end)).collect())
@@ -107,8 +107,8 @@ fn recorded_spans(
     site: &SiteId,
     stream: &StreamId,
 ) -> anyhow::Result<Vec<(UnixMicros, UnixMicros)>> {
-    let located = archive.query(site, stream, UnixMicros(0), UnixMicros::MAX)?;
-    let held = located.into_iter().filter(|located| located.held && located.entry.segment().is_some());
+    let located = archive.query(site, stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))?;
+    let held = located.into_iter().filter(|located| located.present && located.entry.segment().is_some());
     Ok(held.map(|located| (located.start, located.end)).collect())
 }
 

@@ -13,7 +13,7 @@ use serde_json::Value;
 use testbed::oracle::{self, Hash};
 use testbed::rig::{CameraPlan, GatewayLine, SiteSpec, wait_until};
 use wire::clock::wall;
-use wire::{OriginKind, StreamId, UnixMicros};
+use wire::{OriginKind, StreamId, TimeRange, UnixMicros};
 
 use super::card_status::{await_card, camera_with_card};
 
@@ -247,8 +247,8 @@ struct StoredFrame {
 fn stored_frames(scene: &Scene, archive: &Archive, camera: &str) -> anyhow::Result<Vec<StoredFrame>> {
     let (site, stream) = (&scene.rig.sites[0].id, StreamId::new(camera, "main")?);
     let mut frames = Vec::new();
-    for stored in archive.query(site, &stream, UnixMicros(0), UnixMicros::MAX)? {
-        let Some(segment) = stored.entry.segment().filter(|_| stored.held) else { continue };
+    for stored in archive.query(site, &stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))? {
+        let Some(segment) = stored.entry.segment().filter(|_| stored.present) else { continue };
         let read = segment_frames(segment, &archive.reader(&stored.ledger, segment)?.whole()?)?;
         for fragment in &read.fragments {
             let first = fragment.video.first().context("a fragment has a frame")?;

@@ -12,7 +12,7 @@ use media::export::read_export_fragments;
 use media::proof::verify_export;
 use testbed::oracle;
 use testbed::rig::{Daemon, StoreKind, TestStore, eventually};
-use wire::{StreamId, UnixMicros};
+use wire::{StreamId, TimeRange, UnixMicros};
 
 const MOVE_MAX: Duration = Duration::from_secs(15);
 pub(super) const NOTHING_LOST: &str = "Nothing that was acknowledged is lost";
@@ -127,7 +127,7 @@ fn a_paused_keeper_wakes_up_and_all_nodes_end_with_the_same_footage() {
         let (site, stream) = (&cluster.sites[0].id, StreamId::new(CAMERA, "main")?);
         let segments_of = |machine: &Daemon, must_be_stored: bool| {
             let archive = Archive::open(&machine.store)?;
-            let mut found = archive.query(site, &stream, from, to)?;
+            let mut found = archive.query(site, &stream, TimeRange::new(from, to))?;
             found.retain(|one| {
                 let record = archive.ledger(&one.ledger).unwrap_or_default();
                 let is_there = !must_be_stored || record.stored().contains(one.seq.0);

@@ -17,7 +17,7 @@ use vault::salvage::salvage_abandoned_segment;
 use wire::proto::GapCause;
 use wire::signing::Revocations;
 use wire::transport::CertificateSubject;
-use wire::{LedgerId, OriginId, Seq, UnixMicros};
+use wire::{LedgerId, OriginId, Seq, TimeRange, UnixMicros};
 
 use super::certificates::{Credentials, Issuer};
 use super::judge::{Judge, Recorder, Request, Tally};
@@ -205,7 +205,7 @@ impl History {
         self.happen(Event::FailBack)?;
         self.replicate()?;
         self.happen(Event::Restore)?;
-        let range = (self.began, self.now());
+        let range = TimeRange::new(self.began, self.now());
         let whole = self.export(Request { range, choice: None })?.context("the hub has no footage")?;
         let is_left_out = whole.findings.iter().any(|finding| finding.kind == FindingKind::LeftOut);
         ensure!(self.has_losses || !is_left_out, "nothing is lost, and yet: {whole:?}");
@@ -403,7 +403,8 @@ impl History {
 
     fn random_request(&mut self) -> Request {
         let from = self.rng.random_range(self.began.0 - 2_000_000..self.now().0);
-        let range = (UnixMicros(from), UnixMicros(from + self.rng.random_range(100_000..30_000_000)));
+        let range =
+            TimeRange::new(UnixMicros(from), UnixMicros(from + self.rng.random_range(100_000..30_000_000)));
         Request { range, choice: CHOICES[self.rng.random_range(0..CHOICES.len())] }
     }
 
@@ -435,7 +436,7 @@ fn delete_a_segment(
     let (mut ledgers, mut segments) = (archive.ledgers(), Vec::new());
     ledgers.sort_by_key(|(_, record)| record.opened_us);
     for (ledger, record) in ledgers {
-        for seq in record.held().values() {
+        for seq in record.present().values() {
             if archive.entry(&ledger, Seq(seq))?.is_some_and(|entry| entry.segment().is_some()) {
                 segments.push((ledger.clone(), seq));
             }

@@ -10,9 +10,9 @@ use archive::unfinished::NoUnfinishedSegments;
 use media::proof::{FindingKind, FootageRole, Report, SignedFootage, Trust, Verdict, verify_export_with};
 use playback::StreamFootage;
 use playback::export::{Export, ExportError, RecorderChoice, Selection};
-use wire::UnixMicros;
 use wire::gateway::RecorderPublicKey;
 use wire::signing::Authority;
+use wire::{TimeRange, UnixMicros};
 
 /// The skew of a clock, and the time for which a last frame is shown.
 const NEAR: Duration = Duration::from_secs(2);
@@ -67,7 +67,7 @@ pub(super) enum Recorder {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Request {
-    pub(super) range: (UnixMicros, UnixMicros),
+    pub(super) range: TimeRange,
     /// As for `--recorder`.
     pub(super) choice: Option<&'static str>,
 }

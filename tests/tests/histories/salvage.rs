@@ -7,8 +7,8 @@ use archive::{Archive, LedgerSender};
 use media::proof::{FootageRole, Trust, Verdict};
 use vault::Vault;
 use vault::salvage::salvage_unfinished_segments;
-use wire::UnixMicros;
 use wire::signing::testing::Installation;
+use wire::{TimeRange, UnixMicros};
 
 use super::judge::Request;
 use super::recording::{FRAMES_A_SECOND, Frame, Run, RunPlan};
@@ -32,7 +32,7 @@ fn a_salvage_that_begins_within_its_segment_verifies() {
         salvage_unfinished_segments(&vault, &LedgerSender::agent(&site()), ledger(2).origin).await.unwrap();
     });
 
-    let request = Request { range: (at(0), at(5 * FRAMES_A_SECOND)), choice: None };
+    let request = Request { range: TimeRange::new(at(0), at(5 * FRAMES_A_SECOND)), choice: None };
     let file = request.export(vault.archive()).unwrap().unwrap();
     let trust = Trust { authority: Some(installation.authority()), ..Trust::default() };
     let report = verify_export_with(file.as_slice(), &trust);

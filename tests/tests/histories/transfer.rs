@@ -52,7 +52,7 @@ pub(super) fn restore(from: &Archive, to: &Archive) -> anyhow::Result<()> {
                 about: RestoredLedger { site: site(), opened: record.opened(), by: record.writer() },
                 first: Seq(first),
                 entries: from.entries(&ledger, first..record.next)?,
-                acked: record.held(),
+                acked: record.present(),
             })?;
         }
         for SegmentEntry { ledger, seq, segment } in lacking(from, to, &ledger)? {
@@ -73,7 +73,7 @@ pub(super) fn fetch_receipts(from: &VaultArchive, to: &Archive) -> anyhow::Resul
 /// The segments that `from` has, and that `to` knows of and neither has nor has deleted.
 fn lacking(from: &Archive, to: &Archive, ledger: &LedgerId) -> anyhow::Result<Vec<SegmentEntry>> {
     let Some((ours, theirs)) = from.ledger(ledger).zip(to.ledger(ledger)) else { return Ok(Vec::new()) };
-    let seqs = ours.held().difference(&theirs.held()).difference(&theirs.gone());
+    let seqs = ours.present().difference(&theirs.present()).difference(&theirs.gone());
     let mut found = Vec::new();
     for seq in seqs.values().map(Seq) {
         let segment = to.entry(ledger, seq)?.and_then(|entry| entry.segment().cloned());

@@ -48,11 +48,11 @@ impl Acked {
         let mut fate = AckVerification { acked: self.names.len(), ..AckVerification::default() };
         for name in &self.names {
             let ledger = LedgerId { origin: name.origin, stream: name.stream.clone() };
-            if !vault.holds(&ledger, name.seq) {
+            if !vault.is_present(&ledger, name.seq) {
                 eprintln!("lost: {ledger} entry {} was acked and is not held", name.seq);
                 for (side, archive) in [("site", &ours), ("hub", &vault)] {
                     let Some(record) = archive.ledger(&ledger) else { continue };
-                    let (held, damaged, away) = (record.held(), record.damaged(), record.away());
+                    let (held, damaged, away) = (record.present(), record.damaged(), record.away());
                     eprintln!("  the {side} holds {held:?}; damaged {damaged:?}; on a missing disk {away:?}");
                 }
                 fate.lost += 1;

@@ -196,7 +196,7 @@ fn conclude(
         };
         if vault
             .ledger(&ledger)
-            .is_none_or(|record| !record.held().union(&record.gone()).contains(name.seq.0))
+            .is_none_or(|record| !record.present().union(&record.gone()).contains(name.seq.0))
         {
             eprintln!("lost: {ledger} entry {}", name.seq);
             worn.fate.lost += 1;
@@ -222,7 +222,7 @@ fn explained(archive: &Archive) -> anyhow::Result<u64> {
     }
     let mut expired = 0;
     for (ledger, record) in archive.ledgers() {
-        let held = record.held();
+        let held = record.present();
         if record.restored {
             continue; // restored from the hub, so it may be incomplete
         }

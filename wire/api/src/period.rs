@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 /// A range of time, in both forms.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -24,6 +24,12 @@ pub struct Period {
 impl Period {
     pub fn new(from: UnixMicros, to: UnixMicros) -> Self {
         Self { from: rfc3339(from), to: rfc3339(to), from_us: from, to_us: to }
+    }
+}
+
+impl From<TimeRange> for Period {
+    fn from(range: TimeRange) -> Self {
+        Self::new(range.start, range.end)
     }
 }
 

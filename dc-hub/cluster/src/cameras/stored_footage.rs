@@ -45,7 +45,7 @@ impl StoredFootageCache {
             camera.newest = camera.newest.max(Some(tail.end).filter(|end| end.is_plausible()));
         }
         let mut ledgers = vault.archive().map_ledgers(|id, record| {
-            let end = record.held_ranges.last().map_or(0, |range| range.end);
+            let end = record.present_ranges.last().map_or(0, |range| range.end);
             let (last, bytes) = (UnixMicros(record.last_us), record.local_bytes());
             Some(Ledger { id: id.clone(), site: record.site().ok()?, last, bytes, end })
         });
@@ -84,7 +84,7 @@ fn newest(
 /// The end of the last stored segment. Unreadable entries count as not stored.
 fn look_up(archive: &ArchiveReader, ledger: &LedgerId, record: &LedgerRecord) -> Option<UnixMicros> {
     let mut left = ENTRIES_MAX;
-    for range in record.held_ranges.iter().rev() {
+    for range in record.present_ranges.iter().rev() {
         let mut end = range.end;
         while end > range.start && left > 0 {
             let start = range.start.max(end.saturating_sub(BATCH.min(left)));

@@ -23,7 +23,6 @@ mod stored;
 mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -41,7 +40,7 @@ use decide::control::{CommandRefusal, ControlCommand, ControlState};
 use parking_lot::Mutex;
 use serve::Exports;
 use tokio::sync::Notify;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange};
 
 use crate::storage::Storage;
 use folder::Folder;
@@ -185,7 +184,7 @@ impl Cases {
     }
 
     /// The cameras and times of a site that the hub's cases have.
-    pub(crate) fn footage_of(&self, site: &SiteId) -> Vec<(String, Range<UnixMicros>)> {
+    pub(crate) fn footage_of(&self, site: &SiteId) -> Vec<(String, TimeRange)> {
         let state = self.log.state();
         let cases = state.cases().all().values().filter(|case| case.site == *site && !case.is_deleted);
         cases.flat_map(|case| record::footage(case)).collect()

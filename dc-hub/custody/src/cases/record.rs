@@ -1,7 +1,6 @@
 //! An export as a record of the control log, and back. Pure.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use access::SecretHash;
 use anyhow::{Context, bail};
@@ -9,7 +8,7 @@ use api::footage::{CaseLink, Job, JobState, REPORT_FILE};
 use decide::NodeId;
 use decide::control::cases::{CaseFile, CaseRecord, DESCRIPTION_BYTES_MAX, LinkRecord};
 use serve::OwnCase;
-use wire::UnixMicros;
+use wire::TimeRange;
 
 const MORE_IN_REPORT: &str = "and more, which are in the report";
 
@@ -103,11 +102,16 @@ pub(super) fn to_job(case: &CaseRecord) -> Option<Job> {
 }
 
 /// The camera and the time of each video that is whole.
-pub(super) fn footage(case: &CaseRecord) -> Vec<(String, Range<UnixMicros>)> {
+pub(super) fn footage(case: &CaseRecord) -> Vec<(String, TimeRange)> {
     let Some(job) = to_job(case) else { return Vec::new() };
     let whole = job.files.into_iter().filter(|file| !file.incomplete && file.stopped.is_none());
     whole
-        .map(|file| (file.camera, file.from_us.unwrap_or(job.from_us)..file.to_us.unwrap_or(job.to_us)))
+        .map(|file| {
+            (
+                file.camera,
+                TimeRange::new(file.from_us.unwrap_or(job.from_us), file.to_us.unwrap_or(job.to_us)),
+            )
+        })
         .collect()
 }
 

@@ -12,14 +12,12 @@ use timeline::TimelineContext;
 use timeline::coverage::{SpanKind, Viewpoint};
 use timeline::others::OwnStream;
 use timeline::runs::SiteRunIndex;
-use wire::{StreamId, UnixMicros};
+use wire::{StreamId, TimeRange, UnixMicros};
 
 use super::{Deletions, FootageView};
 
 /// An export doesn't call the time between two frames a gap.
 const BETWEEN_FRAMES_MAX: Duration = Duration::from_millis(100);
-
-type Period = (UnixMicros, UnixMicros);
 
 impl Deletions {
     /// `by` has deleted the case. False if anything of it isn't known.
@@ -30,11 +28,13 @@ impl Deletions {
         };
         // The stated limits and holds, since a change of them that waits will be in force by then.
         let limits = state.retention_rules().of_site(&job.site, self.retention.configured(state));
-        let (holds, period) = (state.holds_lasting(&job.site, Some(end)), (job.from_us, job.to_us));
+        let (holds, period) =
+            (state.holds_lasting(&job.site, Some(end)), TimeRange::new(job.from_us, job.to_us));
         let is_kept = |stream: &StreamId| {
             CameraId::new(format!("{}/{}", job.site, stream.camera())).is_ok_and(|camera| {
-                let is_held =
-                    |hold: &HoldSpec| hold.is_of(Some(&camera)) && covers(vec![(hold.from, hold.to)], period);
+                let is_held = |hold: &HoldSpec| {
+                    hold.is_of(Some(&camera)) && covers(vec![TimeRange::new(hold.from, hold.to)], period)
+                };
                 holds.iter().any(is_held) || keeps(limits.of(&camera), end.since(job.from_us))
             })
         };
@@ -63,7 +63,7 @@ fn keeps(limits: NodeRetention, age: Duration) -> bool {
 
 /// Whether the hub itself has all that the case has of this stream. Blocks.
 fn has_footage(view: &FootageView, job: &Job, stream: &StreamId) -> bool {
-    let (site, period) = (&job.site, (job.from_us, job.to_us));
+    let (site, period) = (&job.site, TimeRange::new(job.from_us, job.to_us));
     let context = TimelineContext {
         now: wire::clock::wall(),
         viewpoint: Viewpoint::Vault { late: None },
@@ -73,18 +73,18 @@ fn has_footage(view: &FootageView, job: &Job, stream: &StreamId) -> bool {
     let Ok(timeline) = view.other_nodes.archives(site).timeline(own, period, context) else { return false };
     let recorded = timeline.spans.iter().filter(|span| matches!(span.what, SpanKind::Recorded { .. }));
     let checks = job.files.iter().filter(|file| file.camera == stream.camera()).flat_map(|file| &file.check);
-    let left_out = checks.flat_map(|check| &check.gaps).map(|gap| (gap.from_us, gap.to_us));
-    covers(recorded.map(|span| (span.start, span.end)).chain(left_out).collect(), period)
+    let left_out = checks.flat_map(|check| &check.gaps).map(|gap| TimeRange::new(gap.from_us, gap.to_us));
+    covers(recorded.map(|span| span.time()).chain(left_out).collect(), period)
 }
 
-fn covers(mut parts: Vec<Period>, (from, to): Period) -> bool {
+fn covers(mut parts: Vec<TimeRange>, range: TimeRange) -> bool {
     parts.sort_unstable();
-    let extend = |reached: UnixMicros, (start, end): Period| match start <= reached + BETWEEN_FRAMES_MAX {
-        true => reached.max(end),
+    let extend = |reached: UnixMicros, part: TimeRange| match part.start <= reached + BETWEEN_FRAMES_MAX {
+        true => reached.max(part.end),
         false => reached,
     };
-    let reached = parts.into_iter().fold(from, extend);
-    reached > from && reached + BETWEEN_FRAMES_MAX >= to
+    let reached = parts.into_iter().fold(range.start, extend);
+    reached > range.start && reached + BETWEEN_FRAMES_MAX >= range.end
 }
 
 #[cfg(test)]
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn a_period_is_covered_only_without_a_hole() {
-        let ms = |(from, to): (i64, i64)| (UnixMicros(from * 1000), UnixMicros(to * 1000));
+        let ms = |(from, to): (i64, i64)| TimeRange::from_micros(from * 1000, to * 1000);
         let covered =
             |parts: &[(i64, i64)]| covers(parts.iter().copied().map(ms).collect(), ms((1000, 5000)));
         assert!(covered(&[(3040, 6000), (0, 3000)]));

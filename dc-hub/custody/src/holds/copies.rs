@@ -8,7 +8,7 @@ use decide::control::{ControlState, HoldSpec, HostKind};
 use decide::{HostId, SiteId};
 use retention::{Whereabouts, locate_segments};
 use wire::session::disk_contents::DiskContents;
-use wire::{OriginKind, RangeSet, UnixMicros};
+use wire::{OriginKind, RangeSet, TimeRange, UnixMicros};
 
 use super::footage::HeldFootage;
 use crate::keepers::losses_of;
@@ -46,9 +46,16 @@ impl HeldFootage {
                     at_hub.insert(times);
                 }
             };
-            locate_segments(&self.archive, (site, stream), (hold.from, hold.to), &losses, visit)?;
-            let mut only_at_hub =
-                at_hub.difference(&elsewhere).intersection(&micros(hold.from..hold.to).into());
+            locate_segments(
+                &self.archive,
+                (site, stream),
+                TimeRange::new(hold.from, hold.to),
+                &losses,
+                visit,
+            )?;
+            let mut only_at_hub = at_hub
+                .difference(&elsewhere)
+                .intersection(&micros(TimeRange::new(hold.from, hold.to)).into());
             if !only_at_hub.is_empty() {
                 let in_cases = in_cases.get_or_insert_with(|| self.keepers.cases().footage_of(site));
                 let of_camera = in_cases.iter().filter(|(camera, _)| camera == stream.camera());
@@ -66,7 +73,7 @@ impl HeldFootage {
         host.and_then(|host| state.hosts().get(&host)).is_some_and(|host| match &host.spec.kind {
             _ if host.revoked => false,
             HostKind::Node(node) => {
-                one.held && *node != self.me && state.full_voters().any(|voter| voter == *node)
+                one.present && *node != self.me && state.full_voters().any(|voter| voter == *node)
             }
             HostKind::Site(_) => true,
         })
@@ -79,7 +86,7 @@ fn lacks(disk: &DiskContents, one: &StoredEntry) -> bool {
     origin.kind() == OriginKind::Recorder && one.start < disk.complete_since && !disk.runs.contains(&origin)
 }
 
-fn micros(period: Range<UnixMicros>) -> Range<u64> {
+fn micros(period: TimeRange) -> Range<u64> {
     period.start.0.max(0).unsigned_abs()..period.end.0.max(0).unsigned_abs()
 }
 

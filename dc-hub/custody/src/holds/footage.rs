@@ -15,7 +15,7 @@ use timeline::TimelineContext;
 use timeline::coverage::{GapCause, SpanKind, Viewpoint, cause_name};
 use timeline::others::OwnStream;
 use timeline::runs::SiteRunIndex;
-use wire::{StreamId, UnixMicros};
+use wire::{StreamId, TimeRange};
 
 use crate::keepers::{Keepers, streams_with_losses};
 
@@ -42,19 +42,19 @@ impl HeldFootage {
         &self,
         site: &SiteId,
         stream: &StreamId,
-        (from, to): (UnixMicros, UnixMicros),
+        range: TimeRange,
     ) -> archive::Result<Covered> {
         let others = self.other_nodes.archives(site);
         let Availability { at_hub, at_site, gone } =
-            availability(&self.archive, (site, stream), (from, to), others.losses())?;
+            availability(&self.archive, (site, stream), range, others.losses())?;
         let covered = Covered { at_hub, at_site, gone, seconds: None };
-        if to.since(from) > TIMELINE_MAX {
+        if range.end.since(range.start) > TIMELINE_MAX {
             return Ok(covered);
         }
         let mut seconds: BTreeMap<String, f64> = BTreeMap::new();
         let own =
             OwnStream { runs: &SiteRunIndex::of(&self.archive, site), tails: &*self.tails, site, stream };
-        for span in others.timeline(own, (from, to), present())?.spans {
+        for span in others.timeline(own, range, present())?.spans {
             let what = match &span.what {
                 SpanKind::Gap { cause, .. } => cause_name(*cause),
                 what => what.state().name().to_owned(),
@@ -66,10 +66,10 @@ impl HeldFootage {
 
     /// Whether a timeline calls any of the hold's footage lost with a disk or a node.
     pub(super) fn has_loss(&self, state: &ControlState, hold: &HoldView) -> archive::Result<bool> {
-        let (site, range) = (&hold.site, (hold.from_us, hold.to_us.min(wire::clock::wall())));
+        let (site, range) = (&hold.site, TimeRange::new(hold.from_us, hold.to_us.min(wire::clock::wall())));
         let (runs, others) = (SiteRunIndex::of(&self.archive, site), self.other_nodes.archives(site));
         let is_held = |stream: &&StreamId| {
-            range.0 < range.1
+            range.start < range.end
                 && (hold.cameras.is_empty() || hold.cameras.iter().any(|id| id == stream.camera()))
         };
         for stream in self.streams(state, site).iter().filter(is_held) {

@@ -19,7 +19,7 @@ use timeline::coverage::{GapCause, cause_name};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::StreamId;
+use wire::{StreamId, TimeRange};
 
 use super::footage::HeldFootage;
 use super::{survey, view};
@@ -306,7 +306,7 @@ async fn examine(
     let parts = shared.clone();
     let looked = tokio::task::spawn_blocking(move || {
         let covered = streams.iter().map(|stream| {
-            let covered = parts.footage.covered(&site, stream, (hold.from, hold.to))?;
+            let covered = parts.footage.covered(&site, stream, TimeRange::new(hold.from, hold.to))?;
             Ok((stream.to_string(), covered))
         });
         let covered = covered.collect::<archive::Result<_>>()?;

@@ -21,6 +21,7 @@ use decide::control::{ControlState, HoldSpec};
 use retention::{self, plan};
 use service::workers::Worker;
 use tokio::sync::watch;
+use wire::TimeRange;
 
 pub use freshness::Freshness;
 pub use view::{at_risk, counts, encode_metrics, views_by_id};
@@ -77,8 +78,7 @@ fn in_force(state: &ControlState) -> Vec<plan::Hold> {
     let of = |site, order: &HoldSpec| plan::Hold {
         site,
         cameras: order.cameras.iter().map(|camera| camera.local().to_owned()).collect(),
-        from: order.from,
-        to: order.to,
+        time: TimeRange::new(order.from, order.to),
         until: order.until,
         reason: order.reason.clone(),
     };

@@ -39,7 +39,7 @@ impl Keepers {
                 let bytes = record.local_bytes();
                 return (bytes > 0).then_some((record.site().ok()?, bytes, record.pending_bytes()));
             }
-            let (unacked, held) = (u128::from(record.unacked().len()), u128::from(record.held().len()));
+            let (unacked, held) = (u128::from(record.unacked().len()), u128::from(record.present().len()));
             let left = (u128::from(record.bytes) * unacked).div_ceil(held.max(1)) as u64;
             (record.bytes > 0).then_some((record.site().ok()?, record.bytes, left))
         });

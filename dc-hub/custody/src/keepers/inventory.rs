@@ -113,7 +113,7 @@ impl Inventory {
         let (mut found, mut lost) = (0, 0);
         for (ledger, held, deleted) in news {
             let ours = archive.ledger(&ledger).unwrap_or_default();
-            let (here, before) = (ours.held(), noted(&ours).unwrap_or_default());
+            let (here, before) = (ours.present(), noted(&ours).unwrap_or_default());
             let held = held.difference(&here);
             let deleted = deleted.difference(&here).difference(&ours.damaged()).difference(&ours.gone());
             found += held.difference(&before).len();
@@ -124,7 +124,7 @@ impl Inventory {
                 .difference(&ours.gone())
                 .len();
             if held != before || !deleted.is_empty() {
-                changes.push(VaultChange::AtOtherNode { ledger, node: node.0, held, deleted });
+                changes.push(VaultChange::AtOtherNode { ledger, node: node.0, present: held, deleted });
             }
         }
         archive.submit_all_blocking(changes).into_iter().try_for_each(|done| done.map(drop))?;

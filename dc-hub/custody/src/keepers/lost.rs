@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use service::workers::Worker;
 use timeline::coverage::{Losses, LostPeriod};
 use wire::session::disk_contents::DiskContents;
-use wire::{OriginId, SiteId, StreamId, UnixMicros};
+use wire::{OriginId, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::{ANSWER_TIMEOUT, Keepers, NOT_COMMITTED, RETRY_INTERVAL};
 
@@ -51,11 +51,15 @@ pub fn losses_of(state: &ControlState, site: &SiteId) -> Losses {
         let rest =
             if loss.is_site_heard { "the site no longer has it" } else { "the site hasn't connected since" };
         let detail = format!("whatever was recorded is lost with hub node {name}, and {rest}");
-        LostPeriod { start: loss.from, end: loss.until, is_site_heard: loss.is_site_heard, detail }
+        LostPeriod { time: TimeRange::new(loss.from, loss.until), is_site_heard: loss.is_site_heard, detail }
     };
     let forgotten = |time: &ForgottenTime| {
         let detail = "whatever was recorded is lost: a hub node was put back to a snapshot, and the site no longer has it";
-        LostPeriod { start: time.from, end: time.until, is_site_heard: true, detail: detail.to_owned() }
+        LostPeriod {
+            time: TimeRange::new(time.from, time.until),
+            is_site_heard: true,
+            detail: detail.to_owned(),
+        }
     };
     let periods = known.nodes.iter().map(period).chain(known.forgotten.iter().map(forgotten));
     Losses { runs: known.runs.clone(), periods: periods.collect() }

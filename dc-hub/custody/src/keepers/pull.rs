@@ -28,7 +28,7 @@ pub(super) struct Piece {
 pub(super) fn read(archive: &ArchiveReader, piece: Piece) -> anyhow::Result<Raw> {
     let Piece { ledger, seq, offset, only_from_file } = piece;
     ensure!(!only_from_file || archive.has_file(&ledger, seq), "it has no file of it");
-    let entry = archive.entry(&ledger, seq)?.filter(|_| archive.holds(&ledger, seq));
+    let entry = archive.entry(&ledger, seq)?.filter(|_| archive.is_present(&ledger, seq));
     let segment = entry.as_ref().and_then(|entry| entry.segment()).context("it doesn't have it any more")?;
     let length = PIECE_BYTES.min(segment.bytes.saturating_sub(offset));
     Ok(Raw(archive.reader(&ledger, segment)?.range(offset, length)?))

@@ -25,7 +25,7 @@ pub(super) fn which_are_complete(
     mut segments: Vec<SegmentName>,
 ) -> Result<Vec<SegmentName>, String> {
     let archive = keepers.vault.archive();
-    segments.retain(|(ledger, number)| matches!(archive.seq_of(ledger, *number), Ok(Some(seq)) if archive.holds(ledger, seq)));
+    segments.retain(|(ledger, number)| matches!(archive.seq_of(ledger, *number), Ok(Some(seq)) if archive.is_present(ledger, seq)));
     Ok(segments)
 }
 

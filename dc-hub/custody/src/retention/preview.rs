@@ -13,7 +13,7 @@ use decide::expiry::{StoredFootage, StoredPack, due};
 use decide::{CameraId, SiteId};
 use serde::{Deserialize, Serialize};
 use wire::clock::TrustedTime;
-use wire::{LedgerId, Seq, UnixMicros};
+use wire::{LedgerId, Seq, TimeRange, UnixMicros};
 
 /// A slice has at most this share of its ledger.
 const SLICES: u64 = 64;
@@ -54,7 +54,7 @@ impl SiteChange {
         });
         let (mut slices, mut datings) = (Vec::new(), archive.datings());
         for (camera, ledger, record) in &ledgers {
-            let (before, after, held) = (self.before.of(camera), self.after.of(camera), record.held());
+            let (before, after, held) = (self.before.of(camera), self.after.of(camera), record.present());
             let ages = [before.age_max, after.age_max, Some(before.age_min), Some(after.age_min)];
             let ends = self.holds.iter().filter(|hold| hold.is_of(Some(camera)));
             let ends = ends.flat_map(|hold| [hold.from, hold.to]);
@@ -109,14 +109,15 @@ impl Slicer<'_> {
         let Some(last) = self.first_segment(seqs.clone().rev())? else { return Ok(()) };
         let (start, end) = (first.start.min(last.start), first.end.max(last.end));
         let entries = seqs.end - seqs.start;
-        let other_time = self.dating.other_time(seqs.clone(), (start, end));
-        let has_other_time =
-            |one: &Found| self.dating.other_time(one.seq..one.seq + 1, (one.start, one.end)).is_some();
+        let other_time = self.dating.other_time(seqs.clone(), TimeRange::new(start, end));
+        let has_other_time = |one: &Found| {
+            self.dating.other_time(one.seq..one.seq + 1, TimeRange::new(one.start, one.end)).is_some()
+        };
         let spans_border =
-            |(start, end): (UnixMicros, UnixMicros)| self.borders.iter().any(|at| (start..=end).contains(at));
+            |TimeRange { start, end }: TimeRange| self.borders.iter().any(|at| (start..=end).contains(at));
         let is_alike = entries <= self.entries / SLICES
             && has_other_time(&first) == has_other_time(&last)
-            && !spans_border((start, end))
+            && !spans_border(TimeRange::new(start, end))
             && !other_time.is_some_and(spans_border);
         if first.seq == last.seq || is_alike {
             let bytes = (self.record.bytes as f64 * entries as f64 / self.entries as f64) as u64;

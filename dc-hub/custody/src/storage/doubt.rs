@@ -8,7 +8,7 @@ use cluster::relay::{NodeReach, call};
 use serde::{Deserialize, Serialize};
 use service::workers::Worker;
 use store::{Store, StoreError};
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::Storage;
 
@@ -169,7 +169,7 @@ impl Storage {
             let of_stream = holds.iter().filter(|hold| {
                 hold.cameras.is_empty() || hold.cameras.iter().any(|camera| camera.local() == stream.camera())
             });
-            Vec::from_iter(of_stream.map(|hold| hold.from..hold.to.min(now)))
+            Vec::from_iter(of_stream.map(|hold| TimeRange::new(hold.from, hold.to.min(now))))
         };
         store.withdraw(site, held).await
     }

@@ -86,7 +86,7 @@ fn look(vault: &Vault, revision: u64) -> (u64, Look) {
 /// When the oldest of what the store lacks had arrived, before this node was started.
 fn unstored_since(archive: &ArchiveReader, ledger: &LedgerId, record: &LedgerRecord) -> UnixMicros {
     let first =
-        record.held().difference(&record.stored()).first().unwrap_or(u64::MAX).min(record.in_store.next);
+        record.present().difference(&record.stored()).first().unwrap_or(u64::MAX).min(record.in_store.next);
     let arrived = archive.arrival_times(ledger, first..first + 1).ok().and_then(|times| *times.first()?);
     arrived.unwrap_or(UnixMicros(record.begun_us)) - SEGMENT_TIME
 }

@@ -1,5 +1,7 @@
 use std::collections::BTreeSet;
 
+use wire::TimeRange;
+
 use super::*;
 use crate::control::expiry::{MARKS_MAX, Marks};
 use crate::control::retention::{Limit, RetentionChange, RetentionRule, RetentionScope};
@@ -213,7 +215,7 @@ fn a_pack_with_a_wrong_clock_expires_by_its_true_time() {
     let mut footage = footage();
     footage.packs.retain(|pack| [100, 101].contains(&pack.id));
     for pack in footage.packs.iter_mut().filter(|pack| pack.id == 100) {
-        pack.other_time = Some((second(500), second(510)));
+        pack.other_time = Some(TimeRange::new(second(500), second(510)));
     }
     let age = std::time::Duration::from_secs(100);
     let limits = NodeRetention { age_max: Some(age), age_min: age, bytes_max: None };

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::{SiteId, StreamId};
+use wire::{SiteId, StreamId, TimeRange};
 
 use super::hub::{HubFetches, Located, view};
 use super::{FetchRequests, RANGE_MAX};
@@ -61,14 +61,16 @@ async fn fetch_footage(
             return Err(ApiError::new(ErrorKind::UnknownCamera, detail));
         }
         let request = if dry_run.is_set() { FetchRequests::preview } else { FetchRequests::request };
-        request(&shared.requests, caller.name(), &site, &stream, (from, to)).map_err(|refused| {
-            let kind = match &refused {
-                super::FetchRefusal::NeverReplicated { .. } => ErrorKind::Refused,
-                super::FetchRefusal::TooMany(refusal) if refusal.is_own() => ErrorKind::TooManyRequests,
-                super::FetchRefusal::TooMany(_) => ErrorKind::Busy,
-            };
-            ApiError::new(kind, refused.to_string())
-        })
+        request(&shared.requests, caller.name(), &site, &stream, TimeRange::new(from, to)).map_err(
+            |refused| {
+                let kind = match &refused {
+                    super::FetchRefusal::NeverReplicated { .. } => ErrorKind::Refused,
+                    super::FetchRefusal::TooMany(refusal) if refusal.is_own() => ErrorKind::TooManyRequests,
+                    super::FetchRefusal::TooMany(_) => ErrorKind::Busy,
+                };
+                ApiError::new(kind, refused.to_string())
+            },
+        )
     })
     .await?;
     let located = if dry_run.is_set() { Located { fetch, file_of: None } } else { hub.share(fetch).await };

@@ -29,7 +29,7 @@ use service::state_file::{StateFile, VersionedState};
 use timeline::coverage::Losses;
 use tokio::sync::watch;
 use wire::shares::{Refusal, SharedLimit};
-use wire::{LedgerId, RangeSet, ReplicationMode, Seq, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, ReplicationMode, Seq, SiteId, StreamId, TimeRange, UnixMicros, proto};
 
 use crate::policies::SitePolicies;
 pub use for_cases::CaseFetcher;
@@ -155,7 +155,7 @@ impl FetchRequests {
         caller: &str,
         site: &SiteId,
         stream: &StreamId,
-        (from, to): (UnixMicros, UnixMicros),
+        range: TimeRange,
     ) -> std::result::Result<FetchRequestRecord, FetchRefusal> {
         self.check_policy(site, stream)?;
         let at = wire::clock::wall();
@@ -164,7 +164,7 @@ impl FetchRequests {
             !other.done
                 && other.site == *site
                 && other.stream == *stream
-                && (other.from, other.to) == (from, to)
+                && TimeRange::new(other.from, other.to) == range
         };
         let logged = self.logged.lock();
         if let Some(same) = known.fetches.values().chain(logged.fetches.values()).find(same) {
@@ -180,7 +180,8 @@ impl FetchRequests {
         }
         known.last += 1;
         let (id, site, stream) = (known.last, site.clone(), stream.clone());
-        let fetch = FetchRequestRecord { id, site, stream, from, to, at, done: false };
+        let fetch =
+            FetchRequestRecord { id, site, stream, from: range.start, to: range.end, at, done: false };
         known.fetches.insert(id, fetch.clone());
         self.save(&known);
         drop(known);
@@ -216,12 +217,12 @@ impl FetchRequests {
         caller: &str,
         site: &SiteId,
         stream: &StreamId,
-        (from, to): (UnixMicros, UnixMicros),
+        range: TimeRange,
     ) -> std::result::Result<FetchRequestRecord, FetchRefusal> {
         self.check_policy(site, stream)?;
         self.check_room(caller, &self.known.lock(), &self.logged.lock())?;
         let (site, stream, at) = (site.clone(), stream.clone(), wire::clock::wall());
-        Ok(FetchRequestRecord { id: 0, site, stream, from, to, at, done: false })
+        Ok(FetchRequestRecord { id: 0, site, stream, from: range.start, to: range.end, at, done: false })
     }
 
     /// All requests, oldest first.

@@ -7,7 +7,7 @@ use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, Result, StoredEntry};
 use timeline::coverage::{CoverageState, CoverageTotals, Losses, Viewpoint, totals};
 use timeline::{TimelineContext, timeline};
-use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, TimeRange, UnixMicros};
 
 use super::{FetchRequestRecord, SegmentsToFetch};
 
@@ -64,23 +64,24 @@ pub(super) fn measure(
     let (mut unstored, mut stored) = (Amount::default(), BTreeMap::new());
     let (mut lost, is_lost) =
         (Amount::default(), |one: &StoredEntry| losses.runs.contains(&one.ledger.origin));
-    let entries = archive.query(site, stream, from, to)?;
+    let range = TimeRange::new(from, to);
+    let entries = archive.query(site, stream, range)?;
     let is_partners = |one: &StoredEntry| one.ledger.origin.kind() == OriginKind::Partner;
     let times = |counts: &dyn Fn(&StoredEntry) -> bool| -> RangeSet {
         let segments = entries.iter().filter(|one| one.entry.segment().is_some() && counts(one));
-        segments.map(|one| micros_within(one, (from, to))).collect()
+        segments.map(|one| micros_within(one, range)).collect()
     };
     let is_site_away = late.is_some();
-    let from_partner = times(&|one| is_partners(one) && one.held);
+    let from_partner = times(&|one| is_partners(one) && one.present);
     let from_others = times(&|one| {
         one.ledger.origin.kind() == OriginKind::Recorder
-            && (one.held || !(one.gone || is_site_away || is_lost(one)))
+            && (one.present || !(one.gone || is_site_away || is_lost(one)))
     });
     let mut awaits_partner = false;
     let mut unreadable = Amount::default();
     let mut needed_here = SegmentsToFetch::new();
     let deleted = match is_store_unreadable {
-        true => archive.deleted_somewhere((site, stream), from..to, &entries)?,
+        true => archive.deleted_somewhere((site, stream), range, &entries)?,
         false => BTreeMap::new(),
     };
     let is_at_site = |one: &StoredEntry| {
@@ -89,11 +90,11 @@ pub(super) fn measure(
         is_own && !is_deleted && !is_lost(one) && replicate != ReplicationMode::Never
     };
     for located in &entries {
-        let Some(segment) = located.entry.segment().filter(|_| is_within(located, (from, to))) else {
+        let Some(segment) = located.entry.segment().filter(|_| located.time().overlaps(range)) else {
             continue;
         };
         let record = || archive.ledger(&located.ledger);
-        if located.held && is_store_unreadable {
+        if located.present && is_store_unreadable {
             let has_file = archive.has_file(&located.ledger, located.seq);
             if !has_file && !is_at_site(located) {
                 unreadable += segment.bytes;
@@ -106,7 +107,7 @@ pub(super) fn measure(
                 continue;
             }
         }
-        if located.held || record().is_some_and(|record| record.elsewhere().contains(located.seq.0)) {
+        if located.present || record().is_some_and(|record| record.elsewhere().contains(located.seq.0)) {
             held += segment.bytes;
             let of_ledger = || record().map(|record| record.stored()).unwrap_or_default();
             if archive.has_store()
@@ -118,11 +119,11 @@ pub(super) fn measure(
         }
         let Some(record) = record() else { continue };
         let is_replaced = match is_partners(located) {
-            true => from_others.contains_all(micros_within(located, (from, to))),
+            true => from_others.contains_all(micros_within(located, range)),
             false => {
                 (is_site_away || is_lost(located))
                     && !from_partner.is_empty()
-                    && from_partner.contains_all(micros_within(located, (from, to)))
+                    && from_partner.contains_all(micros_within(located, range))
             }
         };
         if !record.is_written_here() && !record.gone().contains(located.seq.0) && !is_replaced {
@@ -143,7 +144,7 @@ pub(super) fn measure(
         now: wire::clock::wall(),
         ..TimelineContext::default()
     };
-    let spans = timeline(archive, tails, (site, stream), (from, to), present)?.spans;
+    let spans = timeline(archive, tails, (site, stream), range, present)?.spans;
     let open = |state| matches!(state, CoverageState::Pending | CoverageState::Tail | CoverageState::Future);
     let pending = awaits_partner || spans.iter().any(|span| open(span.what.state()));
     Ok(FetchProgress {
@@ -159,11 +160,51 @@ pub(super) fn measure(
     })
 }
 
-fn micros_within(located: &StoredEntry, (from, to): (UnixMicros, UnixMicros)) -> std::ops::Range<u64> {
+fn micros_within(located: &StoredEntry, range: TimeRange) -> std::ops::Range<u64> {
     let micros = |at: UnixMicros| u64::try_from(at.0).unwrap_or(0);
-    micros(located.start.max(from))..micros(located.end.min(to))
+    micros(located.start.max(range.start))..micros(located.end.min(range.end))
 }
 
-fn is_within(located: &StoredEntry, (from, to): (UnixMicros, UnixMicros)) -> bool {
-    located.start < to && located.end > from
+#[cfg(test)]
+mod tests {
+    use archive::fixtures::{ledger, open_ledger, segment, site};
+    use archive::unfinished::NoUnfinishedSegments;
+    use archive::{VaultArchive, VaultChange};
+    use wire::entry::Entry;
+    use wire::proto::{self, entry::Kind};
+
+    use super::*;
+
+    /// After a stall, all frames of a segment can have one time. An export of the range needs that segment.
+    #[test]
+    fn a_segment_without_a_duration_at_the_very_start_is_fetched() {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        let (_, whole) = segment(&ledger(1), 0);
+        let at = UnixMicros(whole.start_us);
+        let entries = vec![Entry::new(at, Kind::Segment(proto::Segment { end_us: at.0, ..whole }))];
+        let received = VaultChange::Entries {
+            site: site(),
+            ledger: ledger(1),
+            first: Seq(0),
+            entries,
+            receipts: Vec::new(),
+        };
+        archive.submit_blocking(received).unwrap();
+        let to = UnixMicros(at.0 + 1_000_000);
+        let fetch = FetchRequestRecord {
+            id: 1,
+            site: site(),
+            stream: ledger(1).stream,
+            from: at,
+            to,
+            at: to,
+            done: false,
+        };
+        let replicate = ReplicationMode::OnDemand;
+        let progress =
+            measure(&archive, &NoUnfinishedSegments, &fetch, replicate, None, Losses::default(), false);
+        assert_eq!(progress.unwrap().missing, [(ledger(1), Seq(0))]);
+    }
 }

@@ -16,7 +16,7 @@ use decide::control::alarms::AlarmCommand;
 use decide::control::alerts::{AlertCommand, Announcement, Outgoing};
 use service::workers::Workers;
 use tokio::sync::broadcast::error::RecvError;
-use wire::SiteId;
+use wire::{SiteId, TimeRange};
 
 use super::handle::Alerts;
 use super::picture::PictureSource;
@@ -101,8 +101,10 @@ impl EventWatch {
             return;
         }
         let now = wire::clock::wall();
-        let search =
-            EventSearch { kinds: kinds.into_iter().collect(), ..EventSearch::within(now - LOOK_BACK, now) };
+        let search = EventSearch {
+            kinds: kinds.into_iter().collect(),
+            ..EventSearch::within(TimeRange::new(now - LOOK_BACK, now))
+        };
         for site in self.alerts.log.state().sites().keys() {
             let (archive, searched, search) = (self.archive.clone(), site.clone(), search.clone());
             match tokio::task::spawn_blocking(move || archive.search_events(&searched, &search)).await {

@@ -15,7 +15,7 @@ use timeline::others::{self, ArchiveLink, OtherArchive, OtherArchives};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use super::HubNodes;
 use super::places::{Place, add_unreported, event_places, places};
@@ -73,7 +73,7 @@ impl HubNodes {
         };
         let store = self.why_store_is_unread(site).map(|why| OtherArchive {
             node: STORE.to_owned(),
-            period: (UnixMicros::MIN, UnixMicros::MAX),
+            period: TimeRange::ALL,
             uploads_stalled: None,
             link: Box::new(Unread(why)),
         });
@@ -97,7 +97,7 @@ impl HubNodes {
         let leader = self.log.leadership().borrow().leader;
         let may_be_old = leader.is_none_or(|leader| lost_at(leader).is_some());
         let place = |node| {
-            let period = (lost_at(node)? - LOSS_NOTICED_WITHIN, UnixMicros::MAX);
+            let period = TimeRange::new(lost_at(node)? - LOSS_NOTICED_WITHIN, UnixMicros::MAX);
             Some(Place { node, period, is_keeper: false })
         };
         self.log.state().full_voters().filter(|_| may_be_old).filter_map(place).collect()
@@ -113,7 +113,7 @@ impl HubNodes {
                 NodeReach::Down { since } => since,
                 NodeReach::Up | NodeReach::Outdated => return None,
             };
-            (from < until).then_some(Place { node, period: (from, until), is_keeper: false })
+            (from < until).then_some(Place { node, period: TimeRange::new(from, until), is_keeper: false })
         };
         self.log.state().full_voters().filter_map(place).collect()
     }

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use decide::NodeId;
 use decide::control::{ControlState, HostKind, SiteRecord};
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 /// A node that may have footage of a site.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) node: NodeId,
     /// Contains all of that footage that no other node has.
-    pub(super) period: (UnixMicros, UnixMicros),
+    pub(super) period: TimeRange,
     pub(super) is_keeper: bool,
 }
 
@@ -34,18 +34,18 @@ pub(super) fn places(
     unstored_since: Option<UnixMicros>,
 ) -> Vec<Place> {
     let Some(site) = state.site(site) else { return Vec::new() };
-    let of_keeper = (unstored_since.unwrap_or(UnixMicros::MIN), UnixMicros::MAX);
+    let of_keeper = TimeRange::new(unstored_since.unwrap_or(UnixMicros::MIN), UnixMicros::MAX);
     let earlier = site.elsewhere.iter().filter(|(node, _)| site.vault != Some(**node));
     let earlier = earlier.map(|(node, period)| Place {
         node: *node,
-        period: (period.from, period.until.unwrap_or(UnixMicros::MAX)),
+        period: TimeRange::new(period.from, period.until.unwrap_or(UnixMicros::MAX)),
         is_keeper: false,
     });
     // They may have a copy of what they have forwarded, or a standby's footage of which the log doesn't know yet.
     let is_spare = |node: &NodeId| {
         !site.vault.is_some_and(is_sound) && is_sound(*node) && !site.elsewhere.contains_key(node)
     };
-    let never = (UnixMicros::MIN, UnixMicros::MIN);
+    let never = TimeRange::new(UnixMicros::MIN, UnixMicros::MIN);
     let spare =
         state.full_voters().filter(is_spare).map(|node| Place { node, period: never, is_keeper: false });
     earlier
@@ -65,15 +65,15 @@ pub(super) fn add_unreported(
     received_until: Option<UnixMicros>,
 ) {
     let Some(received_until) = received_until else {
-        let period = (UnixMicros::MIN, UnixMicros::MAX);
+        let period = TimeRange::ALL;
         places.retain(|place| place.is_keeper);
         let others = state.full_voters().filter(|node| places.iter().all(|keeper| keeper.node != *node));
         let others = Vec::from_iter(others.map(|node| Place { node, period, is_keeper: false }));
         places.splice(..0, others);
         return;
     };
-    for place in places.iter_mut().filter(|place| place.period.1 > received_until) {
-        place.period.1 = UnixMicros::MAX;
+    for place in places.iter_mut().filter(|place| place.period.end > received_until) {
+        place.period.end = UnixMicros::MAX;
     }
 }
 
@@ -88,7 +88,7 @@ pub(super) fn event_places(
     let takers = state.full_voters().filter(|node| takes_events(*node));
     let others: BTreeSet<_> =
         site.elsewhere.keys().copied().chain(takers).filter(|node| site.vault != Some(*node)).collect();
-    let period = (UnixMicros::MIN, UnixMicros::MAX);
+    let period = TimeRange::ALL;
     let place = |node| Place { node, period, is_keeper: site.vault == Some(node) };
     site.vault.into_iter().chain(others).map(place).collect()
 }
@@ -99,5 +99,21 @@ fn active_standby(state: &ControlState, site: &SiteRecord) -> Option<NodeId> {
     match state.hosts().get(site.authority.standby_host().or(beside_site)?)?.spec.kind {
         HostKind::Node(node) => Some(node),
         HostKind::Site(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_former_keepers_period_ends_only_once_the_keeper_has_something_later() {
+        let end_after = |received_until| {
+            let period = TimeRange::from_micros(0, 100);
+            let mut places = vec![Place { node: NodeId(1), period, is_keeper: false }];
+            add_unreported(&mut places, &ControlState::default(), Some(UnixMicros(received_until)));
+            places[0].period.end
+        };
+        assert_eq!([end_after(99), end_after(100)], [UnixMicros::MAX, UnixMicros(100)]);
     }
 }

@@ -28,7 +28,7 @@ fn missing_segments(archive: &ArchiveReader, site: &SiteId, policies: &StreamPol
     let missing = |ledger: &LedgerId, record: &LedgerRecord| {
         let is_live =
             record.is_recorded_by_site() && policies.replicate(&ledger.stream) == ReplicationMode::Live;
-        let arrived = || record.held().union(&record.gone()).union(&record.elsewhere());
+        let arrived = || record.present().union(&record.gone()).union(&record.elsewhere());
         is_live.then(|| RangeSet::from(0..record.next).difference(&arrived()).len())
     };
     archive.map_site_ledgers(site, missing).into_iter().sum()

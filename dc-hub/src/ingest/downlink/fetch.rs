@@ -125,7 +125,8 @@ async fn look_up(
         Err(refusal) => return Ok(refusal),
     };
     let archive = downlink.vault.archive().clone();
-    if let Some(keepers) = downlink.keepers.as_ref().filter(|_| !archive.holds(&placed.ledger, placed.seq))
+    if let Some(keepers) =
+        downlink.keepers.as_ref().filter(|_| !archive.is_present(&placed.ledger, placed.seq))
         && let Err(why) = keepers.pull_segment(&placed).await
     {
         return Ok(FetchAnswer::Refused(FetchedCode::Unspecified, why));
@@ -172,7 +173,7 @@ fn find(
         return no(FetchedCode::NotYours, "this site has no such ledger");
     };
     let is_elsewhere = record.elsewhere().contains(seq.0);
-    let entry = archive.entry(&ledger, seq)?.filter(|_| is_elsewhere || archive.holds(&ledger, seq));
+    let entry = archive.entry(&ledger, seq)?.filter(|_| is_elsewhere || archive.is_present(&ledger, seq));
     let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()).cloned() else {
         if is_elsewhere {
             return no(FetchedCode::Unspecified, "its entry is still on the node that kept this site before");
@@ -194,7 +195,7 @@ fn find(
 fn open(archive: &Archive, placed: SegmentEntry, has_store: bool) -> anyhow::Result<FetchAnswer> {
     let no = |code, detail: &str| Ok(FetchAnswer::Refused(code, detail.to_owned()));
     let SegmentEntry { ledger, seq, segment } = &placed;
-    let is_only_in_store = || archive.holds(ledger, *seq) && !archive.has_file(ledger, *seq);
+    let is_only_in_store = || archive.is_present(ledger, *seq) && !archive.has_file(ledger, *seq);
     if !is_only_in_store() {
         let path = archive.segment_path(ledger, SegmentNumber(segment.number))?;
         match check(&path, segment, &mut |_, _| true) {

@@ -125,7 +125,7 @@ async fn tell(
     let mut next = step.seqs.end;
     let Some(record) = view.ledger(&step.ledger) else { return Ok(Some(Seq(next))) };
     // A site applies the latest description to the entries that follow, so a long list of ranges can be told step by step.
-    let is_long = record.held_ranges.len() + record.gone_ranges.len() + record.elsewhere().range_count()
+    let is_long = record.present_ranges.len() + record.gone_ranges.len() + record.elsewhere().range_count()
         > MESSAGE_RANGES_MAX;
     if step.new || is_long {
         let mut held = match is_partners(&step.ledger) {
@@ -184,8 +184,9 @@ impl PartnerArrivals {
                 .then(|| (ledger.clone(), record.clone()))
         });
         for (ledger, record) in changed {
-            let (_, told) = self.0.insert(ledger.clone(), (record.bytes, record.held())).unwrap_or_default();
-            for held in record.held().difference(&told).to_proto().chunks(MESSAGE_RANGES_MAX) {
+            let (_, told) =
+                self.0.insert(ledger.clone(), (record.bytes, record.present())).unwrap_or_default();
+            for held in record.present().difference(&told).to_proto().chunks(MESSAGE_RANGES_MAX) {
                 describe(send, &ledger, &record, held.to_vec()).await?;
             }
         }

@@ -134,7 +134,7 @@ impl HubView {
         let policies = self.downlink.policies.of(site);
         let lacking = self.downlink.vault.archive().map_site_ledgers(site, |ledger, record| {
             let is_sent = record.is_recorded_by_site() && !policies.replicate(&ledger.stream).stays_at_site();
-            let settled = record.held().union(&record.gone()).union(&record.damaged());
+            let settled = record.present().union(&record.gone()).union(&record.damaged());
             let lacks = !RangeSet::from(0..record.next).difference(&settled).is_empty();
             (is_sent && lacks && record.quarantined.is_empty()).then_some(())
         });
@@ -152,7 +152,7 @@ fn first_upload_bytes(record: &LedgerRecord) -> u64 {
     if record.pending_bytes() == 0 {
         return 0;
     }
-    let unstored = record.held().difference(&record.stored()).len().max(1);
+    let unstored = record.present().difference(&record.stored()).len().max(1);
     (record.pending_bytes() as f64 * first_upload(record).len() as f64 / unstored as f64).ceil() as u64
 }
 

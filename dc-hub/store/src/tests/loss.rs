@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use wire::TimeRange;
+
 use super::*;
 use crate::StoreError;
 
@@ -25,8 +27,8 @@ async fn a_replaced_store_is_refilled_with_held_footage_first_and_a_new_node_fin
     keeper.set_keyring(keyring.clone());
     let held = segment(&ledger(1), 3).1;
     let middle = UnixMicros(held.start_us.midpoint(held.end_us));
-    let time = middle..middle + Duration::from_micros(1);
-    keeper.withdraw(&site(), move |_| vec![time.clone()]).await.unwrap();
+    let time = TimeRange::new(middle, middle + Duration::from_micros(1));
+    keeper.withdraw(&site(), move |_| vec![time]).await.unwrap();
     let without_footage: RangeSet = [2..3, 5..6].into_iter().collect();
     assert_eq!(
         (record(&keeper).durable(), record(&keeper).damaged()),

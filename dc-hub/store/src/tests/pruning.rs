@@ -9,6 +9,7 @@ use retention::plan::DeletionRules;
 use retention::{OwedLedgers, PruningRules};
 use timeline::coverage::{SpanKind, summary};
 use timeline::{TimelineContext, timeline};
+use wire::TimeRange;
 use wire::clock::TrustedTime;
 use wire::permit::DeletionPermit;
 use wire::proto::GapCause;
@@ -77,8 +78,8 @@ async fn expire(node: &Store, seqs: Range<u64>) {
 
 /// All that must be equal at all nodes, and what they show.
 fn shown(node: &Store) -> impl PartialEq + std::fmt::Debug + use<> {
-    let (range, stream) = ((UnixMicros(0), UnixMicros(1_000_000_000)), ledger(1).stream);
-    let context = TimelineContext { now: range.1, ..TimelineContext::default() };
+    let (range, stream) = (TimeRange::from_micros(0, 1_000_000_000), ledger(1).stream);
+    let context = TimelineContext { now: range.end, ..TimelineContext::default() };
     let spans =
         timeline(node.archive(), &NoUnfinishedSegments, (&site(), &stream), range, context).unwrap().spans;
     let spans: Vec<_> =
@@ -122,8 +123,8 @@ async fn nor_does_it_promise_footage_whose_expiry_it_reads_during_the_question()
 }
 
 fn count_recorded(node: &Store) -> usize {
-    let range = (UnixMicros(0), UnixMicros(1_000_000_000));
-    let context = TimelineContext { now: range.1, ..TimelineContext::default() };
+    let range = TimeRange::from_micros(0, 1_000_000_000);
+    let context = TimelineContext { now: range.end, ..TimelineContext::default() };
     let found = timeline(node.archive(), &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context);
     found.unwrap().spans.iter().filter(|span| matches!(span.what, SpanKind::Recorded { .. })).count()
 }
@@ -310,7 +311,7 @@ async fn pruned_before_the_store(hub: &Hub) -> Store {
     let gone = VaultChange::AtOtherNode {
         ledger: ledger(1),
         node: 1,
-        held: RangeSet::new(),
+        present: RangeSet::new(),
         deleted: (0..6).into(),
     };
     node.archive().submit(gone).await.unwrap();

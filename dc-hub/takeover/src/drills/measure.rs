@@ -10,7 +10,7 @@ use archive::{ArchiveReader, StoredEntry};
 use media::read::{picture_hash, segment_frames};
 use timeline::coverage::RecorderRun;
 use timeline::runs::SiteRunIndex;
-use wire::{LedgerId, OriginKind, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginKind, SiteId, StreamId, TimeRange, UnixMicros};
 
 /// The longest gap between consecutive segments of one recorder: the duration of a frame or two.
 pub(super) const SEGMENT_GAP_MAX: Duration = Duration::from_millis(500);
@@ -58,7 +58,7 @@ pub(super) fn compare(
 ) -> anyhow::Result<FrameComparison> {
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for (located, standby) in segments(archive, site, stream, within)? {
-        if !located.held || (standby && earlier.is_some_and(|earlier| located.end <= earlier)) {
+        if !located.present || (standby && earlier.is_some_and(|earlier| located.end <= earlier)) {
             continue;
         }
         let Some(segment) = located.entry.segment() else { continue };
@@ -90,7 +90,7 @@ pub(super) fn arrived(
     span: Span,
 ) -> anyhow::Result<Vec<bool>> {
     let segments = segments(archive, site, stream, span)?;
-    Ok(segments.iter().filter(|(_, standby)| !standby).map(|(located, _)| located.held).collect())
+    Ok(segments.iter().filter(|(_, standby)| !standby).map(|(located, _)| located.present).collect())
 }
 
 /// Compares the numbers of frames where both have recorded, for a stream of which the site has sent only entries.
@@ -162,11 +162,11 @@ pub(super) fn is_forwarded(archive: &ArchiveReader, site: &SiteId, (from, to): S
     let ledgers = archive.map_site_ledgers(site, |ledger, record| {
         let is_of_drill = record.standby && !record.host.is_empty() && record.last_us >= from.0;
         (is_of_drill && is_measured(ledger))
-            .then(|| (ledger.clone(), record.held().union(&record.gone()).contains_all(0..record.next)))
+            .then(|| (ledger.clone(), record.present().union(&record.gone()).contains_all(0..record.next)))
     });
     let runs = SiteRunIndex::of(archive, site);
     let is_over = |ledger: &LedgerId| {
-        let found = runs.of_stream(&ledger.stream, (from, to), true, wire::clock::wall());
+        let found = runs.of_stream(&ledger.stream, TimeRange::new(from, to), true, wire::clock::wall());
         let goes_on = |run: &RecorderRun| run.ledger == *ledger && run.end.is_none() && run.last < to;
         found.is_ok_and(|found| !found.of_stream.iter().any(goes_on))
     };
@@ -187,10 +187,10 @@ fn segments(
     (from, to): Span,
 ) -> anyhow::Result<Vec<(StoredEntry, bool)>> {
     let mut found = Vec::new();
-    for located in archive.query(site, stream, from, to)? {
+    for located in archive.query(site, stream, TimeRange::new(from, to))? {
         if is_measured(&located.ledger) && located.entry.segment().is_some() {
             let standby = archive.ledger(&located.ledger).is_some_and(|record| record.standby);
-            found.extend((located.held || !standby).then_some((located, standby)));
+            found.extend((located.present || !standby).then_some((located, standby)));
         }
     }
     found.sort_by_key(|(located, _)| (located.start, located.ledger.clone(), located.seq));

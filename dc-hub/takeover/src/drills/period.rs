@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::report::ReportedDrill;
 use decide::SiteId;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::DrillService;
 use super::gather::{Wanted, WantedDrills};
@@ -32,14 +32,10 @@ pub struct DrillsOfPeriod {
 
 impl DrillService {
     /// Those that began in the period.
-    pub async fn of_period(
-        &self,
-        sites: BTreeSet<SiteId>,
-        (from, to): (UnixMicros, UnixMicros),
-    ) -> DrillsOfPeriod {
+    pub async fn of_period(&self, sites: BTreeSet<SiteId>, range: TimeRange) -> DrillsOfPeriod {
         let mut found = DrillsOfPeriod::default();
         let mut add = |site: &SiteId, drill: PastDrill| {
-            if (from..to).contains(&drill.shown.begun_us) && sites.contains(site) {
+            if range.contains(drill.shown.begun_us) && sites.contains(site) {
                 found.sites.entry(site.clone()).or_default().insert(drill.shown.id.clone(), drill);
             }
         };
@@ -50,8 +46,8 @@ impl DrillService {
                 add(name, PastDrill { shown, ended: last.begun + order.length });
             }
         }
-        let earliest = new_id(from - ID_TOLERANCE, 0);
-        let (mut before, mut is_unasked) = (Some(new_id(to + ID_TOLERANCE, 0)), false);
+        let earliest = new_id(range.start - ID_TOLERANCE, 0);
+        let (mut before, mut is_unasked) = (Some(new_id(range.end + ID_TOLERANCE, 0)), false);
         for _ in 0..QUESTIONS_MAX {
             let drills = WantedDrills::Latest { before: before.clone(), count: DRILLS_PER_QUESTION };
             let Ok(gathered) = self.gather(Wanted { drills, sites: Some(sites.clone()) }).await else {

@@ -10,7 +10,7 @@ use recorder::card::{CardContext, CardFiller, CardRole, Scope};
 use recorder::recording::virtual_server::StreamStatuses;
 use recorder::settings::{Camera, StandbyConfig};
 use tokio::task::JoinSet;
-use wire::{ReplicationMode, UnixMicros, clock};
+use wire::{ReplicationMode, TimeRange, UnixMicros, clock};
 
 /// What the site had recorded in this time before its last heartbeat may not have left it.
 const UNSENT: Duration = Duration::from_secs(3);
@@ -77,7 +77,7 @@ impl SiteCards {
     ) -> CardContext {
         let (now, boot_us) = clock::wall_and_boot_time();
         let silence = home_beat.map_or(SILENCE_ASSUMED, |beat| BootInstant(boot_us).since(beat));
-        let within = now - (silence + UNSENT + config.fragment).min(REACH)..UnixMicros::MAX;
+        let within = TimeRange::new(now - (silence + UNSENT + config.fragment).min(REACH), UnixMicros::MAX);
         CardContext {
             site: config.site.clone(),
             archive: self.archive.clone(),
@@ -85,7 +85,7 @@ impl SiteCards {
             segment: config.segment,
             fragment: config.fragment,
             role: CardRole::Standby(self.live.clone()),
-            scope: Box::new(move |_| Scope { within: within.clone(), ended_by: clock::wall() - DELAY }),
+            scope: Box::new(move |_| Scope { within, ended_by: clock::wall() - DELAY }),
         }
     }
 

@@ -2,7 +2,7 @@ use archive::fixtures::{ledger, site};
 use archive::verify::verify;
 use tempfile::TempDir;
 use wire::session::hub::AssemblyResult;
-use wire::{OriginId, RangeSet, Seq};
+use wire::{OriginId, RangeSet, Seq, TimeRange};
 
 use super::*;
 use crate::fixtures::{agent, enter_segment, parts};
@@ -52,7 +52,7 @@ async fn parts_in_any_order_become_a_segment_without_the_journal() {
     parts.insert(2, parts[0].clone());
     session.take_all(&parts).await;
     assert_eq!(session.durable().await, [parts.last().unwrap().part]);
-    assert!(session.vault.archive().holds(&ledger(1), Seq(0)));
+    assert!(session.vault.archive().is_present(&ledger(1), Seq(0)));
     assert_eq!((session.vault.unfinished_bytes(&site()), session.incoming_files()), (0, 0));
     let Session { vault, backlog, turn, dir, .. } = session;
     drop((vault, backlog));
@@ -76,8 +76,9 @@ async fn what_has_arrived_is_in_the_journal_before_the_next_session_and_can_be_s
     );
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), OriginId([2; 16])).await.unwrap(), 0);
     crate::salvage::salvage_abandoned_segment(&vault, &tail).await.unwrap();
-    let found = vault.archive().query(&site(), &ledger(1).stream, tail.start, tail.end).unwrap();
-    let held = found.iter().filter(|stored| stored.held).filter_map(|stored| stored.entry.segment());
+    let found =
+        vault.archive().query(&site(), &ledger(1).stream, TimeRange::new(tail.start, tail.end)).unwrap();
+    let held = found.iter().filter(|stored| stored.present).filter_map(|stored| stored.entry.segment());
     assert_eq!(held.map(|segment| segment.fragments.len()).collect::<Vec<_>>(), [2]);
 }
 
@@ -104,7 +105,7 @@ async fn a_segment_with_wrong_bytes_is_not_held_and_can_be_sent_again() {
     assert_eq!(session.vault.assemble_segment(&ledger(1), FIRST, Seq(0)).await, AssemblyResult::Mismatch);
     session.take_all(&parts(0)).await;
     session.durable().await;
-    assert!(session.vault.archive().holds(&ledger(1), Seq(0)));
+    assert!(session.vault.archive().is_present(&ledger(1), Seq(0)));
 }
 
 #[tokio::test]

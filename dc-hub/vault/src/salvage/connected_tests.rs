@@ -2,8 +2,8 @@
 
 use archive::fixtures::{ledger, segment, site};
 use media::read::rebuild_entry;
-use wire::UnixMicros;
 use wire::session::hub::AssemblyResult;
+use wire::{TimeRange, UnixMicros};
 
 use super::*;
 use crate::fixtures::{agent, enter, enter_segment, parts};
@@ -30,8 +30,12 @@ async fn salvage(vault: &Vault, number: u64, run: u8, has_sent_entries: bool) ->
 
 /// The number of fragments in each salvage.
 fn salvaged(vault: &Vault) -> Vec<usize> {
-    let found = vault.archive().query(&site(), &ledger(1).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
-    let salvages = found.iter().filter(|one| one.held && matches!(one.entry.kind(), Some(Kind::Salvage(_))));
+    let found = vault
+        .archive()
+        .query(&site(), &ledger(1).stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))
+        .unwrap();
+    let salvages =
+        found.iter().filter(|one| one.present && matches!(one.entry.kind(), Some(Kind::Salvage(_))));
     salvages.map(|one| one.entry.segment().unwrap().fragments.len()).collect()
 }
 

@@ -56,7 +56,7 @@ fn nearest_held(
 ) -> Result<Option<Bytes>, VaultError> {
     let archive = vault.archive();
     let Some(record) = archive.ledger(ledger) else { return Ok(None) };
-    let held = record.held().difference(&record.pruned());
+    let held = record.present().difference(&record.pruned());
     let later = held.difference(&RangeSet::from(0..around));
     let mut seqs = Vec::from_iter(held.difference(&later).values().rev().take(ENTRIES_MAX));
     seqs.extend(later.values().take(ENTRIES_MAX));

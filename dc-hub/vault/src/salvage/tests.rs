@@ -10,7 +10,7 @@ use playback::StreamFootage;
 use playback::export::export_range;
 use wire::session::hub::AssemblyResult;
 use wire::session::site::recovered_from;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use super::*;
 use crate::journal::NewJournalPart;
@@ -88,9 +88,12 @@ async fn a_tail_of_a_lost_run_becomes_an_entry_of_the_vault() {
     );
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
     assert!(vault.journal().all().is_empty(), "the journal is free of it");
-    let found = vault.archive().query(&site(), &ledger(OLD).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
+    let found = vault
+        .archive()
+        .query(&site(), &ledger(OLD).stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))
+        .unwrap();
     assert_eq!(found.len(), 1);
-    assert!(found[0].held);
+    assert!(found[0].present);
     let Some(Kind::Salvage(entry)) = found[0].entry.kind() else { panic!("{:?}", found[0].entry) };
     assert_eq!(entry.continues.as_ref().unwrap().origin, OLD.0.as_slice());
     drop(vault);
@@ -107,7 +110,7 @@ async fn salvaged_footage_exports_with_a_valid_proof() {
         vault.store_part(&part).await.unwrap();
     }
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
-    let (mut file, stream, range) = (Vec::new(), ledger(OLD).stream, (UnixMicros(0), UnixMicros(3_000_000)));
+    let (mut file, stream, range) = (Vec::new(), ledger(OLD).stream, TimeRange::from_micros(0, 3_000_000));
     export_range(
         &StreamFootage::new(vault.archive(), &NoUnfinishedSegments, &site(), &stream),
         range,
@@ -224,7 +227,7 @@ async fn what_a_recovered_segment_lacks_is_exported_although_it_begins_between_t
     let footage = StreamFootage::new(vault.archive(), &NoUnfinishedSegments, &site, &stream);
     for from in [0, 2_000_000] {
         let mut file = Vec::new();
-        export_range(&footage, (UnixMicros(from), UnixMicros(3_000_000)), &mut file).unwrap();
+        export_range(&footage, TimeRange::from_micros(from, 3_000_000), &mut file).unwrap();
         let report = verify_export(file.as_slice());
         assert!(report.ok && report.gaps.is_empty(), "from {from}: {report:?}");
     }
@@ -260,11 +263,13 @@ async fn parts_before_and_after_a_damaged_record_are_salvaged() {
             vault = Vault::open(dir.path(), 1 << 20).unwrap();
         }
         assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
-        let found =
-            vault.archive().query(&site(), &ledger(OLD).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
+        let found = vault
+            .archive()
+            .query(&site(), &ledger(OLD).stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))
+            .unwrap();
         let fragments: Vec<_> = found
             .iter()
-            .filter(|one| one.held)
+            .filter(|one| one.present)
             .filter_map(|one| match one.entry.kind() {
                 Some(Kind::Salvage(salvage)) => salvage.segment.as_ref(),
                 _ => None,
@@ -344,8 +349,11 @@ async fn a_tail_whose_segment_the_site_had_to_free_is_salvaged() {
     };
     take(1, write(Kind::Tombstone(gone))).await.unwrap();
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
-    let found = vault.archive().query(&site(), &ledger(NEW).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
-    let held: Vec<_> = found.iter().filter(|one| one.held && one.entry.segment().is_some()).collect();
+    let found = vault
+        .archive()
+        .query(&site(), &ledger(NEW).stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))
+        .unwrap();
+    let held: Vec<_> = found.iter().filter(|one| one.present && one.entry.segment().is_some()).collect();
     assert_eq!(held.len(), 1, "all that came of it");
     assert!(held[0].end < UnixMicros(end_us) + Duration::from_micros(1));
     // The site learns that it is no longer wanted.
@@ -430,7 +438,10 @@ async fn footage_lost_before_forwarding_gets_a_tombstone_with_its_cause() {
         0,
         "what a host brings is not the site's"
     );
-    let found = vault.archive().query(&site(), &ledger(OLD).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
+    let found = vault
+        .archive()
+        .query(&site(), &ledger(OLD).stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))
+        .unwrap();
     let cause = found.iter().find_map(|one| match one.entry.kind() {
         Some(Kind::Tombstone(gone)) => Some(gone.cause()),
         _ => None,
@@ -528,7 +539,10 @@ async fn sites_with_cameras_of_one_name_keep_their_footage_apart() {
         assert_eq!(salvage_unfinished_segments(&vault, &LedgerSender::agent(site), NEW).await.unwrap(), 1);
     }
     for site in &sites {
-        let found = vault.archive().query(site, &ledger(OLD).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
+        let found = vault
+            .archive()
+            .query(site, &ledger(OLD).stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX))
+            .unwrap();
         assert_eq!(found.len(), 1, "{site}");
     }
 }

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
-use std::ops::Range;
 
 use api::events::TypedEvent;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::row::around;
 use super::search::{EventOrder, EventPosition, EventSearch};
@@ -21,7 +20,7 @@ impl<'a> BestEvents<'a> {
     }
 
     /// An event that starts at another time can't be among them. It narrows as they are found.
-    pub(crate) fn starts(&self) -> Range<UnixMicros> {
+    pub(crate) fn starts(&self) -> TimeRange {
         let after = self.search.after.as_ref();
         let is_full = self.events.len() >= self.search.limit;
         let (oldest, newest) = match self.search.order {
@@ -29,7 +28,7 @@ impl<'a> BestEvents<'a> {
             EventOrder::Oldest => (after, self.events.keys().next_back().filter(|_| is_full)),
         };
         let end = newest.map_or(UnixMicros::MAX, |newest| UnixMicros(newest.start.0.saturating_add(1)));
-        oldest.map_or(UnixMicros::MIN, |oldest| oldest.start)..end.min(self.search.to)
+        TimeRange::new(oldest.map_or(UnixMicros::MIN, |oldest| oldest.start), end.min(self.search.to))
     }
 
     /// An event that is there already is completed: another archive may have other records of it.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::events::{Area, Cells, EventDetails, EventId, EventRecord, GRID_ROWS, TypedEvent};
 use api::footage::rfc3339;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 /// Three times the interval of an event's records. After that its recorder is taken to have died.
 const ONGOING_FOR: Duration = Duration::from_secs(30);
@@ -81,8 +81,8 @@ impl<'a> EventRow<'a> {
         start..self.end.0.unsigned_abs().max(start + 1)
     }
 
-    pub(crate) fn overlaps(&self, from: UnixMicros, to: UnixMicros) -> bool {
-        self.start < to && (self.end > from || self.start >= from)
+    pub(crate) fn overlaps(&self, range: TimeRange) -> bool {
+        self.start < range.end && (self.end > range.start || self.start >= range.start)
     }
 
     pub(crate) fn cells(&self) -> Cells {
@@ -176,12 +176,7 @@ impl Place {
     }
 
     /// The first moment within `range` at which a record that begins `at` is in `wanted`.
-    pub(crate) fn first_in(
-        &self,
-        at: UnixMicros,
-        wanted: Area,
-        range: &Range<UnixMicros>,
-    ) -> Option<UnixMicros> {
+    pub(crate) fn first_in(&self, at: UnixMicros, wanted: Area, range: TimeRange) -> Option<UnixMicros> {
         let first_of = |from: UnixMicros, to: UnixMicros| {
             (from < range.end && (to > range.start || from >= range.start)).then_some(from.max(range.start))
         };

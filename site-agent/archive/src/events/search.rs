@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use api::events::{Area, Cells, Condition, EventId, TypedEvent};
 use serde::{Deserialize, Serialize};
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::row::{EventRow, touches};
 use super::summary::Group;
@@ -38,10 +38,10 @@ pub struct EventSearch {
 
 impl EventSearch {
     /// The newest 1,000 of all events that overlap with the range.
-    pub fn within(from: UnixMicros, to: UnixMicros) -> Self {
+    pub fn within(range: TimeRange) -> Self {
         Self {
-            from,
-            to,
+            from: range.start,
+            to: range.end,
             cameras: Vec::new(),
             kinds: Vec::new(),
             not_kinds: Vec::new(),
@@ -54,6 +54,10 @@ impl EventSearch {
             conditions: Vec::new(),
             visits: false,
         }
+    }
+
+    pub fn range(&self) -> TimeRange {
+        TimeRange::new(self.from, self.to)
     }
 
     /// Release d11159c3 ignores these members, and answers another question.
@@ -145,7 +149,7 @@ impl<'a> Matcher<'a> {
             row.label.into_iter().chain(row.text).any(|text| fold_case(text).contains(wanted.as_str()))
                 || self.is_text_in_kind(row.kind)
         };
-        row.overlaps(self.search.from, self.search.to)
+        row.overlaps(self.search.range())
             && self.wants_names(row.kind, row.source)
             && self.search.area.zip(self.cells).is_none_or(is_in_area)
             && self.text.as_ref().is_none_or(has_text)

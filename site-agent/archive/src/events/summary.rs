@@ -1,10 +1,9 @@
 //! What the events of a camera that start in one hour have in common. Searches skip hours by it, and marks come from it.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use api::events::Cells;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::row::{EventRow, Reader, put_cells};
 
@@ -23,9 +22,9 @@ impl Hour {
         Self((at.clamp_to_plausible().0.max(0) / HOUR_US) as u32)
     }
 
-    pub(crate) fn time(self) -> Range<UnixMicros> {
+    pub(crate) fn time(self) -> TimeRange {
         let start = i64::from(self.0) * HOUR_US;
-        UnixMicros(start)..UnixMicros(start + HOUR_US)
+        TimeRange::from_micros(start, start + HOUR_US)
     }
 }
 
@@ -44,7 +43,7 @@ pub(crate) struct Group<'a> {
     pub(crate) source: &'a str,
     pub(crate) cells: Cells,
     /// In order. Each goes from the start of an event to the end of one.
-    pub(crate) spans: Vec<Range<UnixMicros>>,
+    pub(crate) spans: Vec<TimeRange>,
 }
 
 impl Group<'_> {
@@ -58,7 +57,7 @@ impl Group<'_> {
         let end = self.spans.partition_point(|span| span.start < row.end + SPAN_STEP);
         let joined = self.spans[first..end]
             .iter()
-            .fold(row.start..row.end, |all, span| all.start.min(span.start)..all.end.max(span.end));
+            .fold(TimeRange::new(row.start, row.end), |all, span| all.hull(*span));
         self.spans.splice(first..end, [joined]);
     }
 }
@@ -112,7 +111,7 @@ impl<'a> HourSummary<'a> {
                 let mut time = || spans.take().map(|bytes| UnixMicros(i64::from_be_bytes(bytes)));
                 group.spans.reserve_exact(count.into());
                 for _ in 0..count {
-                    group.spans.push(time()?..time()?);
+                    group.spans.push(TimeRange::new(time()?, time()?));
                 }
                 summary.groups.push(group);
             }

@@ -1,11 +1,10 @@
 //! What moved where, second by second: the visits to a part of the picture, and how much moved there.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use api::events::{Area, Cells, TypedEvent};
 use api::footage::rfc3339;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::row::{Place, touches};
 
@@ -16,7 +15,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// A stretch of an event in which something moved in an area.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Visit {
-    pub(crate) time: Range<UnixMicros>,
+    pub(crate) time: TimeRange,
     /// When most of the area moved, and what of it.
     peak: UnixMicros,
     cells: Cells,
@@ -28,12 +27,12 @@ impl Place {
         &self,
         at: UnixMicros,
         (area, wanted): (Area, Cells),
-        range: &Range<UnixMicros>,
+        range: TimeRange,
     ) -> Vec<Visit> {
-        let visit = |time: Range<UnixMicros>, cells: Cells| {
+        let visit = |time: TimeRange, cells: Cells| {
             let cells = cells.intersection(wanted);
             let is_within = time.start < range.end && (time.end > range.start || time.start >= range.start);
-            let time = time.start.max(range.start)..time.end.min(range.end);
+            let time = time.cut_to(range);
             (is_within && !cells.is_empty()).then(|| Visit {
                 peak: time.start + time.end.since(time.start).min(SECOND) / 2,
                 time,
@@ -43,12 +42,12 @@ impl Place {
         match self {
             Self::Seconds(seconds) => {
                 let of_second = |(count, cells): (u32, &Cells)| {
-                    visit(at + SECOND * count..at + SECOND * (count + 1), *cells)
+                    visit(TimeRange::new(at + SECOND * count, at + SECOND * (count + 1)), *cells)
                 };
                 (0..).zip(seconds).filter(|(_, cells)| cells.overlaps(wanted)).filter_map(of_second).collect()
             }
             Self::Area { until, area: own } => {
-                Vec::from_iter(visit(at..*until, own.cells()).filter(|_| touches(*own, area)))
+                Vec::from_iter(visit(TimeRange::new(at, *until), own.cells()).filter(|_| touches(*own, area)))
             }
         }
     }
@@ -61,7 +60,7 @@ impl Visit {
             next.time.start <= open.time.end + PAUSE_MAX && open.time.start <= next.time.end + PAUSE_MAX
         };
         let Some(visit) = open.as_mut().filter(is_near) else { return open.replace(next) };
-        visit.time = visit.time.start.min(next.time.start)..visit.time.end.max(next.time.end);
+        visit.time = visit.time.hull(next.time);
         if (next.cells.count(), visit.peak) > (visit.cells.count(), next.peak) {
             (visit.peak, visit.cells) = (next.peak, next.cells);
         }
@@ -94,7 +93,7 @@ pub(crate) struct Amounts {
 
 impl Amounts {
     /// `step` must not be zero.
-    pub(crate) fn new(range: &Range<UnixMicros>, step: Duration) -> Self {
+    pub(crate) fn new(range: TimeRange, step: Duration) -> Self {
         let steps = range.end.since(range.start).as_micros().div_ceil(step.as_micros());
         Self { from: range.start, step, moved: vec![0.0; steps as usize] }
     }

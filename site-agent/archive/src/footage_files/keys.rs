@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
 use wire::footage_key::{FileKey, HubSecret, KeyId, RecoveryFingerprint, SiteHash, SiteKey, site_hash};
-use wire::{LedgerId, Seq, SiteId, StreamId, UnixMicros, clock};
+use wire::{LedgerId, Seq, SiteId, StreamId, TimeRange, clock};
 
 use super::format::Head;
 use super::memory::KeyMemory;
@@ -35,7 +35,7 @@ pub(crate) struct Stretch {
     pub(crate) site: SiteId,
     pub(crate) ledger: LedgerId,
     pub(crate) seqs: RangeInclusive<Seq>,
-    pub(crate) period: (UnixMicros, UnixMicros),
+    pub(crate) period: TimeRange,
     /// An estimate.
     pub(crate) bytes: u64,
     /// `None` if they are plain.
@@ -219,11 +219,7 @@ impl FootageKeys {
     }
 
     /// Whether `is_meant` accepts the camera and the period of some plain footage of this site. Periods include their gaps.
-    pub fn has_plain(
-        &self,
-        site: &SiteId,
-        is_meant: impl Fn(&str, (UnixMicros, UnixMicros)) -> bool,
-    ) -> bool {
+    pub fn has_plain(&self, site: &SiteId, is_meant: impl Fn(&str, TimeRange) -> bool) -> bool {
         let state = self.state.lock();
         let mut plain =
             state.stretches.iter().flatten().filter(|one| one.head.is_none() && one.site == *site);
@@ -240,17 +236,10 @@ impl FootageKeys {
     }
 
     /// Cut to the range, in order. They include the gaps between locked segments.
-    pub fn locked_periods(
-        &self,
-        site: &SiteId,
-        stream: &StreamId,
-        (from, to): (UnixMicros, UnixMicros),
-    ) -> Vec<(UnixMicros, UnixMicros)> {
+    pub fn locked_periods(&self, site: &SiteId, stream: &StreamId, range: TimeRange) -> Vec<TimeRange> {
         let state = self.state.lock();
         let own = state.locked().filter(|one| one.site == *site && one.ledger.stream == *stream);
-        let mut periods = Vec::from_iter(
-            own.map(|one| (one.period.0.max(from), one.period.1.min(to))).filter(|(from, to)| from < to),
-        );
+        let mut periods = Vec::from_iter(own.filter_map(|one| one.period.intersect(range)));
         periods.sort();
         periods
     }

@@ -101,7 +101,7 @@ pub enum ArchiveChange {
         seqs: RangeSet,
         cause: GapCause,
     },
-    /// Like `Free`, for a segment of which no intact copy was found. Ignored if the segment is held by now.
+    /// Like `Free`, for a segment of which no intact copy was found. Ignored if the segment is present by now.
     GiveUp { ledger: LedgerId, at: UnixMicros, of: LedgerId, seq: Seq, cause: GapCause },
     /// A segment's file is damaged or missing, so another copy is needed.
     Damaged { ledger: LedgerId, seq: Seq },
@@ -172,7 +172,7 @@ pub enum VaultChange {
     AtOtherNode {
         ledger: LedgerId,
         node: u64,
-        held: RangeSet,
+        present: RangeSet,
         /// What that node has deleted for good. It isn't expected here any more.
         deleted: RangeSet,
     },
@@ -202,7 +202,7 @@ pub enum VaultChange {
         head_before: ChainHead,
         entries: Vec<Entry>,
     },
-    /// The hub has an object store. What is held so far stays acknowledged.
+    /// The hub has an object store. What is present so far stays acknowledged.
     BeginStore,
     /// An index object says this about a ledger.
     Stored {

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{UnixMicros, proto};
+use wire::{TimeRange, UnixMicros, proto};
 
 use super::records::LedgerRecord;
 
@@ -41,7 +41,7 @@ impl ClockStep {
 impl LedgerRecord {
     /// Updates the run's times for the latest entry.
     pub(super) fn note_time(&mut self, entry: &Entry) {
-        let Some((_, end)) = super::query::span_of(entry) else { return };
+        let Some(TimeRange { end, .. }) = super::query::span_of(entry) else { return };
         match ClockStep::of(entry) {
             Some(step) => {
                 (self.opened_us, self.last_us) = (step.recording_since_us.clamp_to_plausible().0, end.0);

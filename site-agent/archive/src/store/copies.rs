@@ -56,13 +56,13 @@ impl ChangeGroup<'_> {
         &mut self,
         ledger: LedgerId,
         node: u64,
-        held: &RangeSet,
+        present: &RangeSet,
         deleted: &RangeSet,
     ) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         record.at_other_nodes.retain(|at| at.node != node);
-        if !held.is_empty() {
-            record.at_other_nodes.push(FootageAtNode { node, ranges: held.to_proto() });
+        if !present.is_empty() {
+            record.at_other_nodes.push(FootageAtNode { node, ranges: present.to_proto() });
         }
         record.mark_absent(deleted);
         self.save(ledger, record)
@@ -91,6 +91,8 @@ impl ChangeGroup<'_> {
 
 #[cfg(test)]
 mod tests {
+    use wire::TimeRange;
+
     use std::collections::BTreeSet;
 
     use wire::entry::Entry;
@@ -122,10 +124,10 @@ mod tests {
     #[test]
     fn a_ledger_is_settled_only_while_other_nodes_have_what_is_missing() {
         let (archive, _dir) = vault(RecalledKind::Unspecified);
-        let settled_after = |node, held: Range<u64>, deleted: Range<u64>| {
-            let (held, deleted) = (held.into(), deleted.into());
+        let settled_after = |node, present: Range<u64>, deleted: Range<u64>| {
+            let (present, deleted) = (present.into(), deleted.into());
             archive
-                .submit_blocking(VaultChange::AtOtherNode { ledger: ledger(1), node, held, deleted })
+                .submit_blocking(VaultChange::AtOtherNode { ledger: ledger(1), node, present, deleted })
                 .unwrap();
             archive.settled_digest(&LedgerSender::agent(&site()), &BTreeSet::new()).count == 1
         };
@@ -143,8 +145,9 @@ mod tests {
         archive
             .submit_blocking(VaultChange::ReceivedEarlier { ledger: ledger(1), first: Seq(0), times })
             .unwrap();
-        let stored =
-            archive.query(&site(), &ledger(1).stream, UnixMicros(0), UnixMicros(60_000_000)).unwrap();
+        let stored = archive
+            .query(&site(), &ledger(1).stream, TimeRange::new(UnixMicros(0), UnixMicros(60_000_000)))
+            .unwrap();
         let received: Vec<_> = stored.iter().map(|one| one.received).collect();
         assert_eq!(received, [Some(UnixMicros(5)), here[1], here[2]]);
     }

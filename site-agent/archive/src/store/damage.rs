@@ -1,7 +1,7 @@
 //! Damaged footage: files that are missing or don't match their entry.
 //!
 //! Whoever detects this reports it ([`Change::Damaged`]). From then on the segment durably counts as not
-//! held: it isn't acknowledged, served or sent any more. It stays *wanted* until there is an intact copy
+//! present: it isn't acknowledged, served or sent any more. It stays *wanted* until there is an intact copy
 //! ([`Change::Bytes`]), or until it is recorded as lost because no copy exists ([`Change::GiveUp`] with cause
 //! `CORRUPT`). Until then the damaged file stays in place. Then it is replaced, or moved to `discarded/`,
 //! because parts of it may still be readable.

@@ -11,13 +11,11 @@ use media::proof::{ClockFinding, DeclaredClock};
 use serde::{Deserialize, Serialize};
 use wire::clock::WRONG_US;
 use wire::proto::ClockSetting;
-use wire::{OriginId, Seq, UnixMicros};
+use wire::{OriginId, Seq, TimeRange, UnixMicros};
 
 use super::clock_notes::Stretch;
 use super::records::LedgerRecord;
 use super::store_messages::Pack;
-
-type Period = (UnixMicros, UnixMicros);
 
 /// Nothing is recorded after an archive has learned of it. This allows for that archive's own clock.
 const CLAIMED_AHEAD_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -43,14 +41,14 @@ pub struct DoubtedFootage {
     pub seqs: Range<u64>,
     /// The run that has recorded it.
     pub run: OriginId,
-    pub stored: Period,
+    pub stored: TimeRange,
     pub true_time: TrueTime,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TrueTime {
     /// No confirmation has arrived yet. Meanwhile retention goes by `assumed` as well as by the stored time.
-    Unchecked { assumed: Option<Period> },
+    Unchecked { assumed: Option<TimeRange> },
     /// The clock was this far ahead.
     Measured { error_us: i64 },
     /// The machine was switched off before it heard the hub.
@@ -70,39 +68,37 @@ impl DoubtedFootage {
     }
 
     /// When it was recorded, if that is known.
-    pub fn true_period(&self) -> Option<Period> {
+    pub fn true_period(&self) -> Option<TimeRange> {
         Some(moved(self.stored, self.error_us()?.saturating_neg()))
     }
 
     /// The stored times of what was recorded in this range of true time.
-    pub fn stored_within(&self, (from, to): Period) -> Option<Period> {
-        let (start, end) = self.true_period()?;
-        let shared = (start.max(from), end.min(to));
-        (shared.0 < shared.1).then_some(moved(shared, self.error_us()?))
+    pub fn stored_within(&self, range: TimeRange) -> Option<TimeRange> {
+        Some(moved(self.true_period()?.intersect(range)?, self.error_us()?))
     }
 
     /// Whether somebody who asks for this range may mean it.
-    pub fn concerns(&self, (from, to): Period) -> bool {
+    pub fn concerns(&self, range: TimeRange) -> bool {
         let other = match self.true_time {
-            TrueTime::Unknown { after, before } => Some((after.unwrap_or(before), before)),
+            TrueTime::Unknown { after, before } => Some(TimeRange::new(after.unwrap_or(before), before)),
             TrueTime::Unchecked { .. } | TrueTime::Measured { .. } => self.true_period(),
         };
-        [Some(self.stored), other].into_iter().flatten().any(|(start, end)| start < to && end > from)
+        [Some(self.stored), other].into_iter().flatten().any(|time| time.overlaps(range))
     }
 
     /// What is said about the part with these stored times.
-    pub fn declared(&self, part: Period) -> DeclaredClock {
+    pub fn declared(&self, part: TimeRange) -> DeclaredClock {
         let (state, true_from, true_to) = match self.true_time {
             TrueTime::Unchecked { .. } => (ClockFinding::Unchecked, None, None),
             TrueTime::Measured { error_us } => {
-                let (start, end) = moved(part, error_us.saturating_neg());
-                (ClockFinding::Measured, Some(start), Some(end))
+                let true_time = moved(part, error_us.saturating_neg());
+                (ClockFinding::Measured, Some(true_time.start), Some(true_time.end))
             }
             TrueTime::Unknown { after, before } => (ClockFinding::Unknown, after, Some(before)),
         };
         DeclaredClock {
-            from_us: part.0.0,
-            to_us: part.1.0,
+            from_us: part.start.0,
+            to_us: part.end.0,
             origin: self.run,
             state,
             true_from_us: true_from.map(|at| at.0),
@@ -110,19 +106,21 @@ impl DoubtedFootage {
         }
     }
 
-    fn other_time(&self, (start, end): Period) -> Option<Period> {
+    fn other_time(&self, time: TimeRange) -> Option<TimeRange> {
         match self.true_time {
             TrueTime::Unchecked { assumed } => assumed,
             TrueTime::Measured { error_us } => {
-                Some(moved((start.max(self.stored.0), end.min(self.stored.1)), error_us.saturating_neg()))
+                Some(moved(time.cut_to(self.stored), error_us.saturating_neg()))
             }
-            TrueTime::Unknown { after, before } => Some((after.unwrap_or(UnixMicros::MIN), before)),
+            TrueTime::Unknown { after, before } => {
+                Some(TimeRange::new(after.unwrap_or(UnixMicros::MIN), before))
+            }
         }
     }
 }
 
-fn moved((start, end): Period, by_us: i64) -> Period {
-    (UnixMicros(start.0.saturating_add(by_us)), UnixMicros(end.0.saturating_add(by_us)))
+fn moved(time: TimeRange, by_us: i64) -> TimeRange {
+    TimeRange::from_micros(time.start.0.saturating_add(by_us), time.end.0.saturating_add(by_us))
 }
 
 /// The times of one ledger's footage besides the stored ones.
@@ -149,7 +147,7 @@ impl Dating {
                 origin,
                 seqs: stretch.first_seq..stretch.next_seq,
                 run: OriginId::from_bytes(&stretch.recovered_from).unwrap_or(origin),
-                stored: (UnixMicros(stretch.start_us), UnixMicros(stretch.end_us)),
+                stored: TimeRange::from_micros(stretch.start_us, stretch.end_us),
                 true_time,
             })
         });
@@ -158,19 +156,19 @@ impl Dating {
     }
 
     /// See [`wire::expiry::Footage::other_time`]. `stored` are the times of the segments `seqs`.
-    pub fn other_time(&self, seqs: Range<u64>, stored: Period) -> Option<Period> {
+    pub fn other_time(&self, seqs: Range<u64>, stored: TimeRange) -> Option<TimeRange> {
         let own = || self.doubted.iter().filter(|one| one.seqs.start < seqs.end && seqs.start < one.seqs.end);
         let times = own().filter_map(|one| one.other_time(stored));
-        let by_stretches = times.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)));
+        let by_stretches = times.reduce(TimeRange::hull);
         // Without a stretch, it is only known that footage isn't older than its run.
-        let by_run = self.clock_set.filter(|(seq, opened)| seqs.start < *seq && stored.1 < *opened);
-        by_stretches.or(by_run.map(|(_, opened)| (stored.0, opened)))
+        let by_run = self.clock_set.filter(|(seq, opened)| seqs.start < *seq && stored.end < *opened);
+        by_stretches.or(by_run.map(|(_, opened)| TimeRange::new(stored.start, opened)))
     }
 
     /// The same for a pack in the object store.
-    pub fn other_time_of_pack(&self, pack: &Pack) -> Option<Period> {
+    pub fn other_time_of_pack(&self, pack: &Pack) -> Option<TimeRange> {
         let seqs = pack.segments.first()?.seq..pack.segments.last()?.seq.saturating_add(1);
-        self.other_time(seqs, (UnixMicros(pack.start_us), UnixMicros(pack.end_us)))
+        self.other_time(seqs, TimeRange::from_micros(pack.start_us, pack.end_us))
     }
 
     pub fn doubted(&self) -> &[DoubtedFootage] {
@@ -202,14 +200,14 @@ fn judged(stretch: &Stretch, boot: &ConfirmedBoot) -> Option<TrueTime> {
     Some(TrueTime::Unknown { after, before })
 }
 
-fn assumed(stretch: &Stretch, is_recorded_here: bool, present: Option<ClockSetting>) -> Option<Period> {
+fn assumed(stretch: &Stretch, is_recorded_here: bool, present: Option<ClockSetting>) -> Option<TimeRange> {
     if !is_recorded_here {
         // At any time before it arrived.
-        return Some((UnixMicros::MIN, UnixMicros(stretch.noted_us)));
+        return Some(TimeRange::new(UnixMicros::MIN, UnixMicros(stretch.noted_us)));
     }
     // Only the clock that has dated it can tell its age.
     let has_age = !stretch.is_mixed && present.is_some_and(|now| now.agrees_with(stretch.setting));
-    (!has_age).then_some((UnixMicros::MAX, UnixMicros::MAX))
+    (!has_age).then_some(TimeRange::new(UnixMicros::MAX, UnixMicros::MAX))
 }
 
 #[cfg(test)]
@@ -222,8 +220,11 @@ mod tests {
         let stretch = Stretch { setting, noted_us: 50, ..Stretch::default() };
         assert_eq!(assumed(&stretch, true, Some(setting)), None);
         for other in [ClockSetting { boot: 2, ..setting }, ClockSetting { booted_us: 9_000_000, ..setting }] {
-            assert_eq!(assumed(&stretch, true, Some(other)), Some((UnixMicros::MAX, UnixMicros::MAX)));
+            assert_eq!(
+                assumed(&stretch, true, Some(other)),
+                Some(TimeRange::new(UnixMicros::MAX, UnixMicros::MAX))
+            );
         }
-        assert_eq!(assumed(&stretch, false, None), Some((UnixMicros::MIN, UnixMicros(50))));
+        assert_eq!(assumed(&stretch, false, None), Some(TimeRange::new(UnixMicros::MIN, UnixMicros(50))));
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! The deletion is first recorded in a ledger of the current run. This becomes durable together with a list
 //! of files to delete. Only then are the files deleted, and removed from the list. So at any time a file is
-//! either held, or known to be deleted, and an interrupted deletion is completed later
+//! either present, or known to be deleted, and an interrupted deletion is completed later
 //! ([`Archive::delete_freed_files`]).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ use service::failpoint;
 use wire::entry::Entry;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, TimeRange, UnixMicros, proto};
 
 use super::change::ArchiveChange;
 use super::change_group::ChangeGroup;
@@ -41,14 +41,20 @@ pub struct StoredSegment {
     pub bytes: u64,
 }
 
+impl StoredSegment {
+    pub fn time(&self) -> TimeRange {
+        TimeRange::new(self.start, self.end)
+    }
+}
+
 impl ArchiveReader {
     /// The causes in all tombstones that name a segment, whoever wrote them. Pruned ones count: a hold may keep footage here for
     /// longer than the tombstone of another copy.
     pub fn deletion_causes(&self, site: &SiteId, placed: &SegmentEntry) -> Result<Vec<GapCause>> {
         let (stream, start) = (&placed.ledger.stream, UnixMicros(placed.segment.start_us));
         let end = UnixMicros(placed.segment.end_us).max(start + Duration::from_micros(1));
-        let entries = self.query(site, stream, start, end)?;
-        let pruned = self.pruned_deletions(site, stream, start..end)?;
+        let entries = self.query(site, stream, TimeRange::new(start, end))?;
+        let pruned = self.pruned_deletions(site, stream, TimeRange::new(start, end))?;
         let unpruned = entries.iter().filter_map(|one| match one.entry.kind()? {
             Kind::Tombstone(gone) => Some(gone),
             _ => None,
@@ -61,7 +67,7 @@ impl ArchiveReader {
         Ok(tombstones.filter(names_it).map(proto::Tombstone::cause).collect())
     }
 
-    /// The first segments among `seqs`, at most `most`. All of `seqs` must be held.
+    /// The first segments among `seqs`, at most `most`. All of `seqs` must be present.
     pub fn stored_segments(
         &self,
         ledger: &LedgerId,
@@ -84,7 +90,7 @@ impl ArchiveReader {
             let mut from = Seq(range.start);
             self.inner.index.walk_while(ledger, range, |seq, _, entry| {
                 if let Some(segment) = entry.segment() {
-                    let held = StoredSegment {
+                    let present = StoredSegment {
                         seq,
                         from,
                         number: SegmentNumber(segment.number),
@@ -92,8 +98,8 @@ impl ArchiveReader {
                         end: UnixMicros(segment.end_us),
                         bytes: segment.bytes,
                     };
-                    if wanted(&held)? {
-                        found.push(held);
+                    if wanted(&present)? {
+                        found.push(present);
                     }
                     from = Seq(seq.0 + 1);
                 }
@@ -284,11 +290,11 @@ impl ChangeGroup<'_> {
         let seqs = seqs.difference(&self.entries_on_missing_disks(&of, away.clone(), &seqs)?);
         // Only an `Expire` deletes from the object store.
         let seqs = seqs.difference(&record.stored());
-        let (held, damaged, missing) = (record.held(), record.damaged(), record.missing());
+        let (present, damaged, missing) = (record.present(), record.damaged(), record.missing());
         let (mut bytes, mut span, mut freed) = (0, None::<(i64, i64)>, Vec::new());
         for range in seqs.iter() {
             self.inner.index.walk(&of, range, |seq, _, entry| {
-                let then = match (held.contains(seq.0), damaged.contains(seq.0)) {
+                let then = match (present.contains(seq.0), damaged.contains(seq.0)) {
                     (true, _) => Some(FileDisposal::Delete),
                     (_, true) if away.contains(seq.0) => None, // its file is on the missing disk
                     (_, true) => Some(FileDisposal::Discard),

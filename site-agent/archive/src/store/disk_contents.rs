@@ -1,7 +1,7 @@
 //! Updates the index when an additional disk fails or comes back.
 //!
-//! When it fails, everything on it is marked as *away*: it isn't held any more and is requested from the
-//! other side, but never recorded as lost. When it is back, each file with the expected length is held
+//! When it fails, everything on it is marked as *away*: it isn't present any more and is requested from the
+//! other side, but never recorded as lost. When it is back, each file with the expected length is present
 //! again (the scrubber compares the rest later), missing files count as damaged, and files without an entry
 //! are recorded under a new run.
 
@@ -28,12 +28,12 @@ impl Archive {
         self.submit_blocking(ArchiveChange::Deleted { files: Vec::new(), outdated: Vec::new() })?;
         let mut sent = 0;
         for (ledger, record) in self.ledgers() {
-            let (held, mut seqs) = (record.local(), RangeSet::new());
-            if held.is_empty() {
+            let (present, mut seqs) = (record.local(), RangeSet::new());
+            if present.is_empty() {
                 continue;
             }
             self.inner.index.walk_disk(&ledger, disk.number(), |_, seq| {
-                if held.contains(seq.0) {
+                if present.contains(seq.0) {
                     seqs.insert_one(seq.0);
                 }
             })?;
@@ -61,7 +61,7 @@ impl Archive {
     }
 
     /// For a disk that the index doesn't know, because it was lost meanwhile: files that match an entry in
-    /// path and length are held again, others are recorded under a new run.
+    /// path and length are present again, others are recorded under a new run.
     fn list(&self, disk: &Disk, owner: &ArchiveOwner) -> Result<u64> {
         let (mut listed, mut unknown) = (0, BTreeMap::<SiteId, Vec<RecoveredFile>>::new());
         for file in layout::list_files(&disk.dir().join("media"))? {

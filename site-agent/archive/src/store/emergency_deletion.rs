@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use wire::OriginKind;
+use wire::{OriginKind, TimeRange};
 
 use super::confirmations::dating_among;
 use super::disk_space::DiskSpace;
@@ -181,8 +181,10 @@ fn oldest(dir: &Path, may_delete: &EmergencyDeletionFilter<'_>) -> Result<Vec<Em
         for file in segment_files::oldest_files(dir, (&site, &ledger), FILES_AT_ONCE, |_| Ok(true))? {
             let seq = index.as_ref().and_then(|index| index.seq_of(&ledger, file.number).ok()?);
             let acked = seq.is_some_and(|seq| acked.contains(seq.0));
-            let other_time = seq.and_then(|seq| dating.other_time(seq.0..seq.0 + 1, (file.start, file.end)));
-            let under_other_time = other_time.map(|(start, end)| SegmentFile { start, end, ..file.clone() });
+            let other_time =
+                seq.and_then(|seq| dating.other_time(seq.0..seq.0 + 1, TimeRange::new(file.start, file.end)));
+            let under_other_time =
+                other_time.map(|time| SegmentFile { start: time.start, end: time.end, ..file.clone() });
             if may_delete(&file, acked) && under_other_time.is_none_or(|file| may_delete(&file, acked)) {
                 found.push(EmergencyDeletion { file, acked });
             }

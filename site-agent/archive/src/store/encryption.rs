@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use wire::footage_key::RecoveryFingerprint;
-use wire::{LedgerId, RangeSet, SiteId};
+use wire::{LedgerId, RangeSet, SiteId, TimeRange};
 
 use super::{Archive, ArchiveError, ArchiveReader, Result, StoredSegment, layout};
 use crate::footage_files::format::Head;
@@ -72,9 +72,9 @@ impl ArchiveReader {
     }
 
     fn stretches(&self, site: &SiteId, ledger: &LedgerId) -> Result<Vec<Stretch>> {
-        let (held, end, bytes) =
+        let (present, end, bytes) =
             self.map_ledger(ledger, |record| (record.local(), record.next, record.bytes)).unwrap_or_default();
-        let among = |seqs: Range<u64>| held.intersection(&RangeSet::from(seqs));
+        let among = |seqs: Range<u64>| present.intersection(&RangeSet::from(seqs));
         let first_in = |seqs: Range<u64>| -> Result<Option<Sample>> {
             let Some(segment) = self.stored_segments(ledger, &among(seqs), 1)?.pop() else { return Ok(None) };
             let head = head_of(&self.segment_path(ledger, segment.number)?).map_err(|error| error.kind());
@@ -90,13 +90,13 @@ impl ArchiveReader {
                     _ => limit = middle,
                 }
             }
-            let share = among(next..limit).len() as f64 / held.len() as f64;
+            let share = among(next..limit).len() as f64 / present.len() as f64;
             next = limit;
             found.extend(first.head.map(|head| Stretch {
                 site: site.clone(),
                 ledger: ledger.clone(),
                 seqs: first.segment.seq..=last.segment.seq,
-                period: (first.segment.start, last.segment.end),
+                period: TimeRange::new(first.segment.start, last.segment.end),
                 bytes: (bytes as f64 * share).ceil() as u64,
                 head,
             }));

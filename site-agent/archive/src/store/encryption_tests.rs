@@ -6,7 +6,7 @@ use std::path::Path;
 
 use wire::footage_key::HubSecret;
 use wire::proto::entry::Kind;
-use wire::{SegmentNumber, Seq, UnixMicros};
+use wire::{SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::fixtures::{append, check, ledger, open_ledger, segment, site};
 use super::{Archive, ArchiveError, import, layout, recover, segment_files};
@@ -91,7 +91,7 @@ fn the_survey_finds_what_is_plain_and_which_keys_unlock_the_rest() {
     assert!((0..8).filter(|seq| keys.is_locked(&ledger(1), Seq(*seq))).eq(2..8));
     assert_eq!((keys.wanted().len(), keys.plain_bytes()), (2, Some(archive.stored_bytes().div_ceil(4))));
     let is_plain_at = |at_s: i64| {
-        keys.has_plain(&site(), |camera, (from, to)| {
+        keys.has_plain(&site(), |camera, TimeRange { start: from, end: to }| {
             camera == "till-1" && (from.0..to.0).contains(&(at_s * 1_000_000))
         })
     };

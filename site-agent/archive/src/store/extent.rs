@@ -12,7 +12,7 @@ use api::fetches::Amount;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
-use wire::{LedgerId, Seq, UnixMicros};
+use wire::{LedgerId, Seq, TimeRange, UnixMicros};
 
 /// Extents stop growing at this length, so that queries know how far to look back.
 pub(super) const LENGTH_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -88,9 +88,9 @@ impl Extent {
     }
 
     /// The pruned segments in a time, as if they were spread evenly. Rounded up.
-    pub fn amount_within(&self, from: UnixMicros, to: UnixMicros) -> Amount {
-        let (start, end) = (self.start(), self.end());
-        let (part, whole) = (end.min(to).since(start.max(from)).as_micros(), end.since(start).as_micros());
+    pub fn amount_within(&self, range: TimeRange) -> Amount {
+        let part = self.time().cut_to(range).duration().as_micros();
+        let whole = self.time().duration().as_micros();
         let share = |all: u64| match whole {
             0 => all,
             _ => u64::try_from((u128::from(all) * part).div_ceil(whole)).unwrap_or(all),
@@ -100,12 +100,16 @@ impl Extent {
 
     /// What it says about a part of its time.
     pub(super) fn during(&self, start_us: i64, end_us: i64) -> Self {
-        let Amount { segments, bytes } = self.amount_within(UnixMicros(start_us), UnixMicros(end_us));
+        let Amount { segments, bytes } = self.amount_within(TimeRange::from_micros(start_us, end_us));
         Self { start_us, end_us, segments, bytes, ..self.clone() }
     }
 
     pub fn seqs(&self) -> std::ops::Range<u64> {
         self.first_seq..self.last_seq.saturating_add(1)
+    }
+
+    pub fn time(&self) -> TimeRange {
+        TimeRange::from_micros(self.start_us, self.end_us)
     }
 
     pub fn start(&self) -> UnixMicros {

@@ -156,7 +156,7 @@ pub fn store_unchecked(dir: &Path, ledger: &LedgerId, entries: impl IntoIterator
         let (seq, head) = (record.next(), record.head().after(entry.bytes()));
         batch.put_entry(&site(), ledger, seq, head, &entry);
         (record.next, record.head) = (seq.0 + 1, head.0.to_vec());
-        record.hold(seq);
+        record.mark_present(seq);
     }
     batch.put_ledger(ledger, &record);
     inner.index.write(&batch).unwrap();

@@ -66,7 +66,7 @@ fn a_reused_segment_number_replaces_nothing_and_quarantines_its_ledger() {
 
     let vault = VaultArchive::open(dir.path()).unwrap();
     assert!(matches!(send(&vault, &ledger(1), 1, vec![entry(1, 1)]), Err(ArchiveError::Quarantined { .. })));
-    assert!(vault.holds(&ledger(1), Seq(0)));
+    assert!(vault.is_present(&ledger(1), Seq(0)));
     drop(vault);
     assert!(check(dir.path()).ok);
 }

@@ -113,9 +113,9 @@ fn take_bytes(
     adopted: &mut ImportReport,
     progress: &mut impl FnMut(&ImportReport),
 ) -> Result<()> {
-    let (held, acked) = (theirs.held(), theirs.acked());
+    let (present, acked) = (theirs.present(), theirs.acked());
     let pruned = archive.ledger(ledger).map(|ours| ours.pruned()).unwrap_or_default();
-    for seqs in pruned.intersection(&held).iter() {
+    for seqs in pruned.intersection(&present).iter() {
         let why = "the hub has deleted this footage and pruned its entries; it is only on the old disk";
         if !from.stored_segments(ledger, &seqs.clone().into(), 1)?.is_empty() {
             adopted.bad.push(format!("{ledger} entries {} to {}: {why}", seqs.start, seqs.end - 1));
@@ -126,7 +126,7 @@ fn take_bytes(
         let step = archive.missing_in(ledger, next, SEGMENTS)?;
         let Some(last) = step.last() else { return Ok(()) };
         next = Seq(last.seq.0 + 1);
-        for placed in step.iter().filter(|placed| held.contains(placed.seq.0)) {
+        for placed in step.iter().filter(|placed| present.contains(placed.seq.0)) {
             match take_file(archive, from, placed)? {
                 Ok(()) => {
                     adopted.segments += 1;

@@ -28,7 +28,7 @@ use rocksdb::{
 use service::startup::database_log::{self, LogDamage};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
-use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::disk_number::{DiskNumber, FIRST};
 use super::records::LedgerRecord;
@@ -254,26 +254,20 @@ impl Index {
     }
 
     /// Rows of a stream that overlap with `from..to`, ordered by start.
-    pub(crate) fn spans(
-        &self,
-        site: &SiteId,
-        stream: &StreamId,
-        from: UnixMicros,
-        to: UnixMicros,
-    ) -> Result<Vec<Span>> {
+    pub(crate) fn spans(&self, site: &SiteId, stream: &StreamId, range: TimeRange) -> Result<Vec<Span>> {
         let mut spans = Vec::new();
-        for (magnitude, earliest) in long_entries::earliest_starts(from) {
+        for (magnitude, earliest) in long_entries::earliest_starts(range.start) {
             let prefix = time_prefix(magnitude, site, stream);
             let start = [prefix.as_slice(), &ordered(earliest)].concat();
             let mode = IteratorMode::From(&start, Direction::Forward);
-            let end = [prefix.as_slice(), &ordered(to.max(earliest))].concat();
+            let end = [prefix.as_slice(), &ordered(range.end.max(earliest))].concat();
             for row in self.db.iterator_cf_opt(self.family("times"), below(end), mode) {
                 let (key, value) = row.map_err(|source| self.error(source))?;
                 let Some(rest) = key.strip_prefix(prefix.as_slice()) else { break };
                 let span = parse_span(stream, rest, &value)
                     .ok_or_else(|| ArchiveError::Damaged("time index".into(), format!("key {key:02x?}")))?;
                 // After a stall, all frames of a segment may have arrived at once.
-                if span.end > from || span.start >= from {
+                if span.end > range.start || span.start >= range.start {
                     spans.push(span);
                 }
             }
@@ -289,7 +283,7 @@ impl Index {
         (ledger, seq): (&LedgerId, Seq),
         entry: &Entry,
     ) -> Result<Option<UnixMicros>> {
-        let Some((start, end)) = super::query::span_of(entry) else { return Ok(None) };
+        let Some(TimeRange { start, end }) = super::query::span_of(entry) else { return Ok(None) };
         let value = self.get("times", &time_key(site, (ledger, seq), start, end))?;
         Ok(value.and_then(|value| value.get(8..16).map(from_ordered)))
     }
@@ -416,7 +410,7 @@ impl Batch {
         entry: &Entry,
         received: UnixMicros,
     ) {
-        if let Some((start, end)) = super::query::span_of(entry) {
+        if let Some(TimeRange { start, end }) = super::query::span_of(entry) {
             let value = [ordered(end).as_slice(), &ordered(received)].concat();
             self.put("times", time_key(site, (ledger, seq), start, end), value);
         }

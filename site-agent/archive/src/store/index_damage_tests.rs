@@ -131,14 +131,14 @@ fn entries_that_the_hub_has_continue_their_own_chain() {
         ArchiveChange::Restored { ledger: ledger(1), about, first: Seq(2), entries: of_hub, acked };
     archive.submit_blocking(restored).unwrap();
     assert_eq!(archive.recover_unindexed_files(&site(), false).unwrap(), 1, "the hub never had the last");
-    assert_eq!(archive.ledger(&ledger(1)).unwrap().held(), RangeSet::from(0..4));
+    assert_eq!(archive.ledger(&ledger(1)).unwrap().present(), RangeSet::from(0..4));
     drop(archive);
     let report = check(dir.path());
     assert_eq!((report.ok, report.segments, report.orphans), (true, 5, 0), "{report:?}");
 }
 
 #[test]
-fn footage_whose_deletion_was_forgotten_does_not_count_as_held() {
+fn footage_whose_deletion_was_forgotten_does_not_count_as_present() {
     let dir = tempfile::tempdir().unwrap();
     let archive = Archive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
@@ -153,7 +153,7 @@ fn footage_whose_deletion_was_forgotten_does_not_count_as_held() {
     flip(&index_file(dir.path(), ".log"), deletion + 40, 0);
     let archive = Archive::open(dir.path()).unwrap();
     archive.rebuild_index_alone(&site()).unwrap();
-    assert_eq!(archive.ledger(&ledger(1)).unwrap().held(), RangeSet::from(1..2));
+    assert_eq!(archive.ledger(&ledger(1)).unwrap().present(), RangeSet::from(1..2));
 }
 
 #[test]

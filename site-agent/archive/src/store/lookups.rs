@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::sync::broadcast;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, VaultId};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, TimeRange, VaultId};
 
 use super::index::Index;
 use super::{
@@ -122,26 +122,20 @@ impl ArchiveReader {
     }
 
     /// Is the footage of this entry here?
-    pub fn holds(&self, ledger: &LedgerId, seq: Seq) -> bool {
-        self.inner.ledgers.read().get(ledger).is_some_and(|record| record.held().contains(seq.0))
+    pub fn is_present(&self, ledger: &LedgerId, seq: Seq) -> bool {
+        self.inner.ledgers.read().get(ledger).is_some_and(|record| record.present().contains(seq.0))
     }
 
     /// Is it on this machine's disks, and not only in the object store?
     pub fn has_file(&self, ledger: &LedgerId, seq: Seq) -> bool {
         self.inner.ledgers.read().get(ledger).is_some_and(|record| {
-            in_ranges(&record.held_ranges, seq) && !in_ranges(&record.in_store.evicted_ranges, seq)
+            in_ranges(&record.present_ranges, seq) && !in_ranges(&record.in_store.evicted_ranges, seq)
         })
     }
 
-    /// Entries about a stream that overlap with `from..to`, ordered by start.
-    pub fn query(
-        &self,
-        site: &SiteId,
-        stream: &StreamId,
-        from: wire::UnixMicros,
-        to: wire::UnixMicros,
-    ) -> Result<Vec<StoredEntry>> {
-        query::query(&self.inner, site, stream, from, to)
+    /// Entries about a stream that overlap with the range, ordered by start.
+    pub fn query(&self, site: &SiteId, stream: &StreamId, range: TimeRange) -> Result<Vec<StoredEntry>> {
+        query::query(&self.inner, site, stream, range)
     }
 
     /// The path of a segment's file.

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use prost::Message;
 use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError};
-use wire::{LedgerId, SegmentNumber, Seq, UnixMicros};
+use wire::{LedgerId, SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::clock_step::ClockStep;
 use super::extent::{DETAIL_CHARS_MAX, Extent, ExtentKind};
@@ -92,7 +92,7 @@ impl Piece {
             head: head.0.to_vec(),
             extents: extent.into_iter().collect(),
             ending: LedgerEnding { last_us, stopped_us, ..ending },
-            last_us: super::query::span_of(entry).map(|(_, end)| plausible(end.0)),
+            last_us: super::query::span_of(entry).map(|time| plausible(time.end.0)),
             opened_us: ClockStep::of(entry).map(|step| plausible(step.recording_since_us.0)),
             numbers_end: entry.segment().map_or(0, |segment| segment.number.saturating_add(1)),
         }
@@ -107,9 +107,9 @@ impl Piece {
     }
 
     /// The time that its extents cover.
-    pub(super) fn span(&self) -> Option<(UnixMicros, UnixMicros)> {
+    pub(super) fn span(&self) -> Option<TimeRange> {
         let start = self.extents.iter().map(Extent::start).min()?;
-        Some((start, self.extents.iter().map(|extent| extent.end().max(extent.start())).max()?))
+        Some(TimeRange::new(start, self.extents.iter().map(|extent| extent.end().max(extent.start())).max()?))
     }
 
     pub(super) fn can_join(&self, later: &Self) -> bool {
@@ -183,7 +183,7 @@ impl Piece {
             before.extents.iter().filter(|extent| !matches!(extent.kind, Some(ExtentKind::Deletion(_))));
         let last_us = recorded.max_by_key(|extent| extent.last_seq).map(|extent| extent.end_us);
         before.ending = LedgerEnding { last_us, by_recorder: last_us.is_some(), ..LedgerEnding::default() };
-        (before.last_us, before.numbers_end) = (before.span().map(|(_, end)| end.0), self.numbers_end);
+        (before.last_us, before.numbers_end) = (before.span().map(|time| time.end.0), self.numbers_end);
         [before, after].into_iter().filter(|piece| piece.first < piece.next).collect()
     }
 
@@ -254,7 +254,7 @@ pub struct Prunable {
 pub(super) struct PrunableEntry {
     pub(super) piece: Piece,
     pub(super) number: Option<SegmentNumber>,
-    pub(super) span: Option<(UnixMicros, UnixMicros)>,
+    pub(super) span: Option<TimeRange>,
     pub(super) bytes: u64,
 }
 

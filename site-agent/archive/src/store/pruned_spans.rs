@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use wire::{LedgerId, RangeSet, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, SiteId, StreamId, TimeRange, proto};
 
 use super::extent::{Extent, ExtentKind};
 use super::{ArchiveReader, Result};
@@ -12,7 +12,7 @@ use super::{ArchiveReader, Result};
 pub struct PrunedSpan {
     pub ledger: LedgerId,
     pub seqs: Range<u64>,
-    pub time: Range<UnixMicros>,
+    pub time: TimeRange,
     pub content: PrunedContent,
 }
 
@@ -29,7 +29,7 @@ impl ArchiveReader {
         &self,
         site: &SiteId,
         stream: &StreamId,
-        time: Range<UnixMicros>,
+        time: TimeRange,
     ) -> Result<Vec<(LedgerId, proto::Tombstone)>> {
         let deletion = |span: PrunedSpan| match span.content {
             PrunedContent::Deletion(deleted) => Some((span.ledger, deleted)),
@@ -39,15 +39,11 @@ impl ArchiveReader {
     }
 
     /// Those of a stream that overlap with `time`, without gaps.
-    pub fn pruned_spans(
-        &self,
-        site: &SiteId,
-        stream: &StreamId,
-        time: Range<UnixMicros>,
-    ) -> Result<Vec<PrunedSpan>> {
+    pub fn pruned_spans(&self, site: &SiteId, stream: &StreamId, time: TimeRange) -> Result<Vec<PrunedSpan>> {
         let span = |(origin, extent): (_, Extent)| {
             let ledger = LedgerId { origin, stream: stream.clone() };
-            let (seqs, time) = (extent.seqs(), extent.start()..extent.end());
+            let seqs = extent.seqs();
+            let time = extent.time();
             let pruned = RangeSet::from_proto(&self.ledger(&ledger)?.pruned_ranges);
             let content = match extent.kind? {
                 ExtentKind::Segments(first_number) => PrunedContent::Segments { first_number },
@@ -57,6 +53,6 @@ impl ArchiveReader {
             let is_pruned = !pruned.intersection(&RangeSet::from(seqs.clone())).is_empty();
             is_pruned.then_some(PrunedSpan { ledger, seqs, time, content })
         };
-        Ok(self.extents((site, stream), (time.start, time.end))?.into_iter().filter_map(span).collect())
+        Ok(self.extents((site, stream), time)?.into_iter().filter_map(span).collect())
     }
 }

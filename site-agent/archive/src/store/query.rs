@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::extent::Extent;
 use super::{ArchiveReader, Inner, Result};
@@ -18,7 +18,7 @@ pub struct StoredEntry {
     pub end: UnixMicros,
     pub entry: Entry,
     /// Is the footage here?
-    pub held: bool,
+    pub present: bool,
     /// Was the footage here, but is damaged?
     pub damaged: bool,
     /// Is it on a missing disk?
@@ -35,15 +35,20 @@ pub struct StoredEntry {
     pub by_site: bool,
 }
 
+impl StoredEntry {
+    pub fn time(&self) -> TimeRange {
+        TimeRange::new(self.start, self.end)
+    }
+}
+
 pub(super) fn query(
     inner: &Inner,
     site: &SiteId,
     stream: &StreamId,
-    from: UnixMicros,
-    to: UnixMicros,
+    range: TimeRange,
 ) -> Result<Vec<StoredEntry>> {
     let mut found = Vec::new();
-    for span in inner.index.spans(site, stream, from, to)? {
+    for span in inner.index.spans(site, stream, range)? {
         let Some((_, entry)) = inner.index.entry(&span.ledger, span.seq)? else { continue };
         found.push(StoredEntry {
             ledger: span.ledger,
@@ -51,7 +56,7 @@ pub(super) fn query(
             start: span.start,
             end: span.end,
             entry,
-            held: false,
+            present: false,
             damaged: false,
             away: false,
             acked: false,
@@ -64,13 +69,13 @@ pub(super) fn query(
     let ledgers = inner.ledgers.read();
     for located in &mut found {
         if let Some(record) = ledgers.get(&located.ledger) {
-            located.held = in_ranges(&record.held_ranges, located.seq);
+            located.present = in_ranges(&record.present_ranges, located.seq);
             located.damaged = in_ranges(&record.damaged_ranges, located.seq);
             located.away = in_ranges(&record.away_ranges, located.seq);
             located.acked = in_ranges(&record.acked_ranges, located.seq);
             located.gone = in_ranges(&record.gone_ranges, located.seq);
             located.by_site = record.is_recorded_by_site();
-            located.missing = record.ended && !located.held && !located.damaged && !located.gone;
+            located.missing = record.ended && !located.present && !located.damaged && !located.gone;
         }
     }
     Ok(found)
@@ -81,8 +86,8 @@ const PIECE: Duration = Duration::from_secs(12 * 3600);
 
 impl ArchiveReader {
     /// The entry of a segment whose file is here.
-    pub fn held_segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<Option<(Seq, Entry)>> {
-        let Some(seq) = self.seq_of(ledger, number)?.filter(|seq| self.holds(ledger, *seq)) else {
+    pub fn present_segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<Option<(Seq, Entry)>> {
+        let Some(seq) = self.seq_of(ledger, number)?.filter(|seq| self.is_present(ledger, *seq)) else {
             return Ok(None);
         };
         Ok(self.entry(ledger, seq)?.map(|entry| (seq, entry)))
@@ -93,14 +98,14 @@ impl ArchiveReader {
     pub fn query_in_chunks(
         &self,
         (site, stream): (&SiteId, &StreamId),
-        (from, to): (UnixMicros, UnixMicros),
+        range: TimeRange,
         mut take: impl FnMut(Vec<StoredEntry>),
     ) -> Result<()> {
-        let mut asked = from;
-        while asked < to {
-            let until = to.min(asked + PIECE);
-            let mut piece = self.query(site, stream, asked, until)?;
-            piece.retain(|one| asked == from || one.start >= asked);
+        let mut asked = range.start;
+        while asked < range.end {
+            let until = range.end.min(asked + PIECE);
+            let mut piece = self.query(site, stream, TimeRange::new(asked, until))?;
+            piece.retain(|one| asked == range.start || one.start >= asked);
             take(piece);
             asked = until;
         }
@@ -108,11 +113,7 @@ impl ArchiveReader {
     }
 
     /// Complete only for ledgers that [have extents](super::LedgerRecord::has_extents).
-    pub fn extents(
-        &self,
-        stream: (&SiteId, &StreamId),
-        range: (UnixMicros, UnixMicros),
-    ) -> Result<Vec<(OriginId, Extent)>> {
+    pub fn extents(&self, stream: (&SiteId, &StreamId), range: TimeRange) -> Result<Vec<(OriginId, Extent)>> {
         self.inner.index.extents(stream, range)
     }
 
@@ -120,7 +121,7 @@ impl ArchiveReader {
     pub fn entries_as_extents(
         &self,
         stream: (&SiteId, &StreamId),
-        range: (UnixMicros, UnixMicros),
+        range: TimeRange,
     ) -> Result<Vec<(OriginId, Extent)>> {
         let extent =
             |stored: &StoredEntry| Some((stored.ledger.origin, Extent::of(stored.seq, &stored.entry)?));
@@ -137,7 +138,7 @@ pub fn in_ranges(ranges: &[wire::proto::Range], seq: Seq) -> bool {
 }
 
 /// The time that an entry covers, if it belongs on the timeline.
-pub fn span_of(entry: &Entry) -> Option<(UnixMicros, UnixMicros)> {
+pub fn span_of(entry: &Entry) -> Option<TimeRange> {
     let (start, end) = match entry.kind()? {
         Kind::Segment(segment) => (segment.start_us, segment.end_us),
         Kind::Gap(gap) => (gap.start_us, gap.end_us),
@@ -147,5 +148,5 @@ pub fn span_of(entry: &Entry) -> Option<(UnixMicros, UnixMicros)> {
             salvage.segment.as_ref().map(|segment| (segment.start_us, segment.end_us))?
         }
     };
-    Some((UnixMicros(start), UnixMicros(end)))
+    Some(TimeRange::from_micros(start, end))
 }

@@ -64,7 +64,7 @@ impl Archive {
         let of_site =
             self.map_ledgers(|ledger, record| (record.site == site.as_str()).then(|| ledger.clone()));
         for ledger in of_site {
-            let held = self.ledger(&ledger).map(|record| record.local()).unwrap_or_default();
+            let present = self.ledger(&ledger).map(|record| record.local()).unwrap_or_default();
             let mut missing = Vec::new();
             self.inner.index.walk_disk(&ledger, disk.number(), |number, seq| {
                 let is_there = || {
@@ -72,7 +72,7 @@ impl Archive {
                     files.binary_search(&path).is_ok()
                         || disk_calls::on_disk(&path, Path::try_exists).unwrap_or(true)
                 };
-                if held.contains(seq.0) && !is_there() {
+                if present.contains(seq.0) && !is_there() {
                     missing.push(ArchiveChange::Damaged { ledger: ledger.clone(), seq });
                 }
             })?;

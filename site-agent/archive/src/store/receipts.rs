@@ -5,7 +5,7 @@ use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::signing::{EntryPlace, verify_receipt};
-use wire::{LedgerId, Seq, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, Seq, SiteId, StreamId, TimeRange, proto};
 
 use super::change::ArchiveChange;
 use super::change_group::ChangeGroup;
@@ -55,7 +55,7 @@ impl ArchiveReader {
     pub fn signed_gaps(
         &self,
         stream: (&SiteId, &StreamId),
-        range: (UnixMicros, UnixMicros),
+        range: TimeRange,
         most: usize,
     ) -> Result<Vec<ChainedEntry>> {
         let mut found = Vec::new();

@@ -66,7 +66,7 @@ pub struct InStore {
     /// An index object says that the ledger has ended.
     #[prost(bool, tag = "2")]
     pub ended: bool,
-    /// See [`LedgerRecord::stored`]. They are held.
+    /// See [`LedgerRecord::stored`]. They are present.
     #[prost(message, repeated, tag = "3")]
     pub stored_ranges: Vec<proto::Range>,
     /// See [`LedgerRecord::received`].
@@ -126,7 +126,7 @@ pub struct LedgerRecord {
     pub last_us: i64,
     /// Entries that are durable here or in the object store, including their footage.
     #[prost(message, repeated, tag = "7")]
-    pub held_ranges: Vec<proto::Range>,
+    pub present_ranges: Vec<proto::Range>,
     /// Entries whose footage isn't here and won't arrive: it was deleted here, or in a vault's case, at the
     /// site. Entries without footage between them are included, which keeps the number of ranges low.
     #[prost(message, repeated, tag = "8")]
@@ -134,7 +134,7 @@ pub struct LedgerRecord {
     /// At a site: entries that the vault has acknowledged.
     #[prost(message, repeated, tag = "9")]
     pub acked_ranges: Vec<proto::Range>,
-    /// The size of all segments that are held.
+    /// The size of all segments that are present.
     #[prost(uint64, tag = "10")]
     pub bytes: u64,
     /// Written by a vault, for salvaged footage. It isn't a recorder's run.
@@ -144,7 +144,7 @@ pub struct LedgerRecord {
     #[prost(bool, tag = "12")]
     pub standby: bool,
     /// Entries whose footage is damaged or missing, so that another copy is needed. They count as neither
-    /// held nor gone.
+    /// present nor gone.
     #[prost(message, repeated, tag = "13")]
     pub damaged_ranges: Vec<proto::Range>,
     /// At a site: written by the hub, and restored from there. Ended as far as this archive is concerned.
@@ -257,12 +257,14 @@ impl LedgerRecord {
             .flat_map(|at| &at.ranges)
             .map(|range| range.start..range.end)
             .collect();
-        all.difference(&self.held()).difference(&self.damaged())
+        all.difference(&self.present()).difference(&self.damaged())
     }
 
     /// Entries that are here, and that neither the vault has acknowledged nor the object store has.
     pub fn unacked(&self) -> RangeSet {
-        self.held().difference(&self.acked()).difference(&RangeSet::from_proto(&self.in_store.stored_ranges))
+        self.present()
+            .difference(&self.acked())
+            .difference(&RangeSet::from_proto(&self.in_store.stored_ranges))
     }
 
     /// Do extents describe all of its entries?
@@ -280,7 +282,7 @@ impl LedgerRecord {
     /// fetched from the hub.
     pub fn missing(&self) -> RangeSet {
         let all = RangeSet::from(0..if self.ended { self.next } else { 0 });
-        all.difference(&self.held()).difference(&self.gone()).difference(&self.damaged())
+        all.difference(&self.present()).difference(&self.gone()).difference(&self.damaged())
     }
 
     /// The seq of the next entry.
@@ -314,8 +316,8 @@ impl LedgerRecord {
     }
 
     /// Entries that are durable here, including their footage.
-    pub fn held(&self) -> RangeSet {
-        RangeSet::from_proto(&self.held_ranges)
+    pub fn present(&self) -> RangeSet {
+        RangeSet::from_proto(&self.present_ranges)
     }
 
     /// Entries whose footage isn't here and won't arrive.
@@ -383,10 +385,10 @@ impl LedgerRecord {
     }
 
     /// Marks an entry as durable.
-    pub(super) fn hold(&mut self, seq: Seq) {
-        let mut held = self.held();
-        held.insert_one(seq.0);
-        self.held_ranges = held.to_proto();
+    pub(super) fn mark_present(&mut self, seq: Seq) {
+        let mut present = self.present();
+        present.insert_one(seq.0);
+        self.present_ranges = present.to_proto();
         if !self.gone_ranges.is_empty() {
             self.gone_ranges = self.gone().difference(&RangeSet::from(seq.0..seq.0 + 1)).to_proto();
         }
@@ -396,7 +398,7 @@ impl LedgerRecord {
     /// Marks an entry as damaged.
     pub(super) fn mark_damaged(&mut self, seq: Seq) {
         let seqs = RangeSet::from(seq.0..seq.0 + 1);
-        self.held_ranges = self.held().difference(&seqs).to_proto();
+        self.present_ranges = self.present().difference(&seqs).to_proto();
         self.damaged_ranges = self.damaged().union(&seqs).to_proto();
     }
 
@@ -407,11 +409,11 @@ impl LedgerRecord {
         }
     }
 
-    /// The disk of these entries is missing. Returns those that were held.
+    /// The disk of these entries is missing. Returns those that were present.
     pub(super) fn mark_disk_missing(&mut self, seqs: &RangeSet) -> RangeSet {
-        let held = self.held();
-        let gone = seqs.intersection(&held);
-        self.held_ranges = held.difference(&gone).to_proto();
+        let present = self.present();
+        let gone = seqs.intersection(&present);
+        self.present_ranges = present.difference(&gone).to_proto();
         self.damaged_ranges = self.damaged().union(&gone).to_proto();
         self.away_ranges = self.away().union(&gone).to_proto();
         gone
@@ -421,7 +423,7 @@ impl LedgerRecord {
     pub(super) fn mark_disk_returned(&mut self, whole: &RangeSet, not: &RangeSet) -> RangeSet {
         let away = self.away();
         let back = whole.intersection(&away);
-        self.held_ranges = self.held().union(&back).to_proto();
+        self.present_ranges = self.present().union(&back).to_proto();
         self.damaged_ranges = self.damaged().difference(&back).to_proto();
         self.away_ranges = away.difference(&back).difference(not).to_proto();
         back
@@ -430,12 +432,12 @@ impl LedgerRecord {
     /// The other side has no footage of these entries. A copy here, even a damaged one, counts for more.
     pub(super) fn mark_absent(&mut self, seqs: &RangeSet) {
         self.gone_ranges =
-            self.gone().union(&seqs.difference(&self.held()).difference(&self.damaged())).to_proto();
+            self.gone().union(&seqs.difference(&self.present()).difference(&self.damaged())).to_proto();
     }
 
     /// Marks entries as deleted.
     pub(super) fn mark_deleted(&mut self, seqs: &RangeSet) {
-        self.held_ranges = self.held().difference(seqs).to_proto();
+        self.present_ranges = self.present().difference(seqs).to_proto();
         self.gone_ranges = self.gone().union(seqs).to_proto();
         self.undamage(seqs);
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use wire::proto::entry::Kind;
-use wire::{SegmentNumber, Seq, UnixMicros};
+use wire::{SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::disks::DiskConfig;
 use super::fixtures::{self, ledger, site};
@@ -42,7 +42,8 @@ fn an_archive_of_1928378e_on_three_disks_opens_whole() {
         assert!(matches!(archive.entry(&ledger(run), Seq(2)).unwrap().unwrap().kind(), Some(Kind::Gap(_))));
     }
     assert!(archive.ledger(&ledger(1)).unwrap().gone().contains(0));
-    let found = archive.query(&site(), &ledger(1).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
+    let found =
+        archive.query(&site(), &ledger(1).stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX)).unwrap();
     assert_eq!(found.len(), 61);
     let unfinished = recover(&archive).unwrap().files;
     assert_eq!(unfinished.iter().map(|file| file.segment.fragments.len()).collect::<Vec<_>>(), [2]);

@@ -1,7 +1,7 @@
 //! Enters a vault's files without entries while their site can't be asked for them, and undoes that when it can.
 //!
 //! A *rescued* segment is a whole file in a salvage ledger. The vault signs it, so its proof says that the hub had it and that
-//! the recorder's signature is missing. It plays, is held, stored and expires like any other. When the original entry arrives,
+//! the recorder's signature is missing. It plays, is present, stored and expires like any other. When the original entry arrives,
 //! that gets the file back, and the rescued copy is needless.
 
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use media::proof::original_segment_name;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{Fragment, Salvage, Segment};
-use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::change::ArchiveChange;
 use super::import::link_or_copy;
@@ -35,7 +35,7 @@ impl ArchiveReader {
     /// Is a file of this segment here, although the index doesn't say so?
     pub fn has_forgotten_file(&self, site: &SiteId, ledger: &LedgerId, number: SegmentNumber) -> bool {
         let disks = self.disks().in_use();
-        matches!(self.held_segment(ledger, number), Ok(None))
+        matches!(self.present_segment(ledger, number), Ok(None))
             && disks
                 .iter()
                 .any(|disk| disk_calls::exists(&layout::segment_path(disk.dir(), site, ledger, number)))
@@ -44,7 +44,7 @@ impl ArchiveReader {
     /// The ledgers that have rescued footage.
     pub fn rescue_ledgers(&self) -> Result<Vec<(SiteId, LedgerId)>> {
         let salvage = self.map_ledgers(|ledger, record| {
-            let first = (record.salvage && record.bytes > 0).then(|| record.held().first())??;
+            let first = (record.salvage && record.bytes > 0).then(|| record.present().first())??;
             Some((record.site().ok()?, ledger.clone(), Seq(first)))
         });
         let mut found = Vec::new();
@@ -60,7 +60,7 @@ impl ArchiveReader {
     /// store are left out, since they stay there.
     pub fn returnable_times(&self, ledger: &LedgerId) -> Result<Vec<UnixMicros>> {
         let Some(record) = self.ledger(ledger) else { return Ok(Vec::new()) };
-        let seqs = record.held().difference(&record.stored());
+        let seqs = record.present().difference(&record.stored());
         // The originals arrive in order, and only the oldest can have been pruned.
         for seq in seqs.first().into_iter().chain(seqs.values().next_back()) {
             let name = self.entry(ledger, Seq(seq))?.and_then(|entry| original_segment_name(ledger, &entry));
@@ -114,14 +114,14 @@ impl VaultArchive {
         (site, stream): (&SiteId, &StreamId),
         start: UnixMicros,
     ) -> Result<Vec<(LedgerId, Seq)>> {
-        let entries = self.query(site, stream, start, start + media::proof::MIN_DURATION)?;
+        let entries = self.query(site, stream, TimeRange::new(start, start + media::proof::MIN_DURATION))?;
         let mut needless = Vec::new();
         for copy in entries.iter().filter(|one| self.has_file(&one.ledger, one.seq)) {
             let Some(original) = entries.iter().find(|original| is_copy_of(copy, original)) else { continue };
-            if !original.held {
+            if !original.present {
                 self.share_file(copy, original)?;
             }
-            if self.holds(&original.ledger, original.seq) {
+            if self.is_present(&original.ledger, original.seq) {
                 needless.push((copy.ledger.clone(), copy.seq));
             }
         }
@@ -189,11 +189,11 @@ pub fn without_needless_copies(mut entries: Vec<StoredEntry>) -> Vec<StoredEntry
     if !entries.iter().any(|one| is_rescued(&one.entry)) {
         return entries;
     }
-    let mut held: Vec<_> = entries.iter().filter(|one| one.held).cloned().collect();
-    held.sort_by_key(|one| one.start);
+    let mut present: Vec<_> = entries.iter().filter(|one| one.present).cloned().collect();
+    present.sort_by_key(|one| one.start);
     entries.retain(|copy| {
-        let from = held.partition_point(|one| one.start < copy.start);
-        let mut originals = held.iter().skip(from).take_while(|one| one.start == copy.start);
+        let from = present.partition_point(|one| one.start < copy.start);
+        let mut originals = present.iter().skip(from).take_while(|one| one.start == copy.start);
         !originals.any(|original| is_copy_of(copy, original))
     });
     entries

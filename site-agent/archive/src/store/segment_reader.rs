@@ -57,7 +57,7 @@ impl ArchiveReader {
     /// A rescued file can go back to its original entry between the plan of an export and its reading.
     fn original_reader(&self, ledger: &LedgerId, segment: &proto::Segment) -> Option<SegmentReader> {
         let (original, number) = recovered_from(segment)?;
-        let (_, entry) = self.held_segment(&original, number).ok()??;
+        let (_, entry) = self.present_segment(&original, number).ok()??;
         if entry.segment()?.hash != segment.hash || self.ledger(&original)?.site != self.ledger(ledger)?.site
         {
             return None;

@@ -27,7 +27,7 @@ impl ChangeGroup<'_> {
         let mut changed = std::mem::take(&mut self.changed);
         if self.inner.store.rules_apply() {
             for (ledger, record) in &mut changed {
-                record.note_arrivals(&self.record(ledger).map(|before| before.held()).unwrap_or_default());
+                record.note_arrivals(&self.record(ledger).map(|before| before.present()).unwrap_or_default());
             }
         }
         let removed = self.removed.take();

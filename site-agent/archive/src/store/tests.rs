@@ -3,7 +3,7 @@ use std::path::Path;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
-use wire::{RangeSet, SegmentNumber, Seq, SiteId, UnixMicros};
+use wire::{RangeSet, SegmentNumber, Seq, SiteId, TimeRange, UnixMicros};
 
 use super::verify::verify;
 use super::*;
@@ -28,10 +28,12 @@ fn committed_entries_survive_a_restart() {
     assert_eq!(archive.head_before(&ledger, Seq(3)).unwrap(), Some(head));
     assert_eq!(archive.head_before(&ledger, Seq(4)).unwrap(), None);
     assert_eq!(archive.seq_of(&ledger, SegmentNumber(1)).unwrap(), Some(Seq(2)));
-    let found = archive.query(&site(), &ledger.stream, UnixMicros(0), UnixMicros::MAX).unwrap();
+    let found =
+        archive.query(&site(), &ledger.stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX)).unwrap();
     assert_eq!(found.iter().map(|one| one.seq.0).collect::<Vec<_>>(), [0, 1, 2]);
-    assert!(found.iter().all(|one| one.held));
-    let before = archive.query(&site(), &ledger.stream, UnixMicros(0), found[1].start).unwrap();
+    assert!(found.iter().all(|one| one.present));
+    let before =
+        archive.query(&site(), &ledger.stream, TimeRange::new(UnixMicros(0), found[1].start)).unwrap();
     assert_eq!(before.len(), 1, "the range's end is not in it");
     drop(archive);
     let report = check(dir.path());
@@ -79,8 +81,8 @@ fn an_entry_that_was_written_too_long_can_still_be_read() {
     let archive = Archive::open(dir.path()).unwrap();
     record(&archive, &ledger(1), 0);
     // As retention looks for what it may free.
-    let held = archive.stored_segments(&ledger(1), &RangeSet::from(0..2), 10).unwrap();
-    assert_eq!(held.len(), 1);
+    let present = archive.stored_segments(&ledger(1), &RangeSet::from(0..2), 10).unwrap();
+    assert_eq!(present.len(), 1);
 }
 
 #[test]
@@ -157,11 +159,11 @@ fn a_vault_takes_entries_in_order_and_refuses_other_bytes() {
 
     let known = vault.ledger(&ledger).unwrap();
     assert_eq!(known.head(), archive.ledger(&ledger).unwrap().head(), "one chain on both sides");
-    assert_eq!(known.held(), RangeSet::from(1..2), "segments are held when their bytes are");
+    assert_eq!(known.present(), RangeSet::from(1..2), "segments are held when their bytes are");
     let file = vault.dir().join("incoming/x.mp4");
     std::fs::write(&file, segment(&ledger, 1).0.concat()).unwrap();
     vault.submit_blocking(ArchiveChange::Bytes { ledger: ledger.clone(), seq: Seq(2), file }).unwrap();
-    assert!(vault.holds(&ledger, Seq(2)) && !vault.holds(&ledger, Seq(0)));
+    assert!(vault.is_present(&ledger, Seq(2)) && !vault.is_present(&ledger, Seq(0)));
     let dir = vault.dir().to_owned();
     drop(vault);
     let report = check(&dir);
@@ -269,7 +271,7 @@ fn restored_entries_are_acked_and_missing_until_fetched_or_unwanted() {
         .unwrap();
     let left = archive.missing_in(&ledger(1), Seq(0), 10).unwrap();
     assert_eq!(left.iter().map(|placed| placed.seq).collect::<Vec<_>>(), [Seq(2)]);
-    assert!(archive.holds(&ledger(1), Seq(1)), "what is held is not given up");
+    assert!(archive.is_present(&ledger(1), Seq(1)), "what is held is not given up");
 
     // Nobody has the last one after all: that is said, and then it is missing no more.
     open_ledger(&archive, &ledger(2));
@@ -360,7 +362,7 @@ fn a_missing_or_damaged_index_is_rebuilt_from_the_files() {
             .into_iter()
             .find(|(id, _)| *id != ledger(1))
             .expect("a ledger for what was found");
-        assert!(record.ended && record.held() == RangeSet::from(0..1));
+        assert!(record.ended && record.present() == RangeSet::from(0..1));
         let entered = archive.entry(&other, Seq(0)).unwrap().unwrap();
         let before = entered.segment().unwrap().recovered_from.clone().unwrap();
         assert_eq!((before.number, &before.origin[..]), (2, &ledger(1).origin.0[..]));

@@ -62,7 +62,7 @@ pub(super) struct Usages {
 /// Bytes of footage in all ledgers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StoreTotals {
-    pub held: u64,
+    pub present: u64,
     /// Of those, in the object store.
     pub stored: u64,
     /// Of those, without a file here.
@@ -74,7 +74,7 @@ pub struct StoreTotals {
 impl StoreTotals {
     /// On this machine's disks.
     pub fn local(self) -> u64 {
-        self.held.saturating_sub(self.evicted)
+        self.present.saturating_sub(self.evicted)
     }
 
     /// On this machine's disks and in the store.
@@ -84,11 +84,11 @@ impl StoreTotals {
 
     /// Only on this machine's disks.
     pub fn pending(self) -> u64 {
-        self.held.saturating_sub(self.stored)
+        self.present.saturating_sub(self.stored)
     }
 
     fn count(&mut self, record: &LedgerRecord, how: fn(u64, u64) -> u64) {
-        self.held = how(self.held, record.bytes);
+        self.present = how(self.present, record.bytes);
         self.stored = how(self.stored, record.in_store.stored_bytes);
         self.evicted = how(self.evicted, record.in_store.evicted_bytes);
         if record.pending_bytes() > 0 && !record.durable().difference(&record.stored()).is_empty() {

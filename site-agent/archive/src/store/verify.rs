@@ -114,7 +114,7 @@ pub fn verify_with_disks(
 /// The state of a segment's footage according to the index.
 #[derive(Clone, Copy)]
 enum State {
-    Held,
+    Complete,
     Damaged,
     Away,
     Absent,
@@ -137,9 +137,9 @@ impl Verifier<'_> {
         progress: &mut dyn FnMut(u64),
     ) -> Result<()> {
         self.report.ledgers += 1;
-        let held = record.local();
+        let present = record.local();
         let (damaged, away, index, pruned) = (record.damaged(), record.away(), self.index, record.pruned());
-        if let Some(seq) = pruned.intersection(&record.held().union(&damaged)).first() {
+        if let Some(seq) = pruned.intersection(&record.present().union(&damaged)).first() {
             self.bad(format!("{ledger} entry {seq}: it was pruned, but its footage should be here"));
         }
         let mut head = ChainHead::genesis(ledger);
@@ -159,8 +159,8 @@ impl Verifier<'_> {
                 self.bad(format!("{ledger} entry {seq}: the hash chain is broken"));
                 head = stored;
             }
-            let state = match (held.contains(seq.0), damaged.contains(seq.0)) {
-                (true, _) => State::Held,
+            let state = match (present.contains(seq.0), damaged.contains(seq.0)) {
+                (true, _) => State::Complete,
                 (_, true) if away.contains(seq.0) => State::Away,
                 (_, true) => State::Damaged,
                 _ => State::Absent,
@@ -221,7 +221,7 @@ impl Verifier<'_> {
         let disk = self.index.disk_of(ledger, number)?;
         let Some(dir) = self.dirs.get(&disk) else {
             match state {
-                State::Held => {
+                State::Complete => {
                     self.report.segments += 1;
                     self.bad(format!("{ledger} entry {seq}: disk {disk} is missing"));
                 }
@@ -239,12 +239,12 @@ impl Verifier<'_> {
                 self.report.away += u64::from(matches!(state, State::Away));
                 self.files.insert(path);
             }
-            State::Held => self.held(ledger, seq, segment, path),
+            State::Complete => self.present(ledger, seq, segment, path),
         }
         Ok(())
     }
 
-    fn held(&mut self, ledger: &LedgerId, seq: Seq, segment: &Segment, path: PathBuf) {
+    fn present(&mut self, ledger: &LedgerId, seq: Seq, segment: &Segment, path: PathBuf) {
         self.report.segments += 1;
         let found = match head_of(&path) {
             Ok(Some(_)) => {

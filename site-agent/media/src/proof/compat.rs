@@ -180,13 +180,13 @@ fn check_segment(
         let index = usize::try_from(number - 1).unwrap_or(usize::MAX);
         let (expected, time) = (listed.fragments.get(index).zip(times.get(index)))
             .ok_or("its entry has fewer fragments than the proof")?;
-        recorded.times = Some((recorded.times.unwrap_or(*time).0, time.1));
+        recorded.times = Some((recorded.times.map_or(time.start, |(start, _)| start), time.end));
         if expected.frames_hash == found.frames_hash.as_slice()
             && usize::try_from(expected.video_frames) == Ok(found.frames)
         {
             check.proven(listed, number, Some(time));
         } else {
-            let (from, to) = (rfc3339(time.0), rfc3339(time.1));
+            let (from, to) = (rfc3339(time.start), rfc3339(time.end));
             problems.push(format!("fragment {number} differs from the recording (recorded {from} to {to})"));
         }
     }

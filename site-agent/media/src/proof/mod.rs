@@ -37,7 +37,7 @@ use wire::entry::Entry;
 use wire::proto::Segment;
 use wire::proto::entry::Kind;
 use wire::session::site::{parse_segment_name, recovered_from};
-use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::seekable::read_fragmented;
 pub(crate) use boxes::{FileBoxes, VIEWING_COPY_MARK};
@@ -249,24 +249,24 @@ pub struct DeclaredConflict {
 }
 
 /// When each fragment of a segment was recorded: from its first frame to that of the next fragment.
-pub fn fragment_times(segment: &Segment) -> Vec<(UnixMicros, UnixMicros)> {
+pub fn fragment_times(segment: &Segment) -> Vec<TimeRange> {
     let starts = segment.fragments.iter().map(|fragment| UnixMicros(fragment.start_us));
     let ends = starts.clone().skip(1).chain([UnixMicros(segment.end_us)]);
     // A single frame at the end has no duration of its own, and the clock may have been set back.
-    starts.zip(ends).map(|(start, end)| (start, end.max(start + MIN_DURATION))).collect()
+    starts.zip(ends).map(|(start, end)| TimeRange::new(start, end.max(start + MIN_DURATION))).collect()
 }
 
 /// The times at which frames of the camera were lost. Adjacent times are merged.
-pub fn frame_loss_ranges(segment: &Segment) -> Vec<(UnixMicros, UnixMicros)> {
+pub fn frame_loss_ranges(segment: &Segment) -> Vec<TimeRange> {
     if !segment.fragments.iter().any(|fragment| fragment.frames_lost) {
         return Vec::new();
     }
     let fragments = segment.fragments.iter().zip(fragment_times(segment));
-    let mut times: Vec<(UnixMicros, UnixMicros)> = Vec::new();
-    for (_, (start, end)) in fragments.filter(|(fragment, _)| fragment.frames_lost) {
+    let mut times: Vec<TimeRange> = Vec::new();
+    for (_, time) in fragments.filter(|(fragment, _)| fragment.frames_lost) {
         match times.last_mut() {
-            Some(last) if last.1 >= start => last.1 = end,
-            _ => times.push((start, end)),
+            Some(last) if last.end >= time.start => last.end = time.end,
+            _ => times.push(time),
         }
     }
     times

@@ -9,7 +9,7 @@ use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{Fragment, GapCause, Receipt, Segment};
 use wire::signing::{self, EntryPlace, SignatureError, verify_entry, verify_receipt};
-use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId};
+use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, TimeRange};
 
 use super::periods::Period;
 use super::report::{Finding, FindingKind};
@@ -94,7 +94,8 @@ impl<'a> Piece<'a> {
         };
         let placed = PlacedEntry::read(document, &entry)?;
         let segment = placed.entry.segment()?.clone();
-        let times: Vec<_> = fragment_times(&segment).into_iter().map(|(from, to)| (from.0, to.0)).collect();
+        let times: Vec<_> =
+            fragment_times(&segment).into_iter().map(|time| (time.start.0, time.end.0)).collect();
         let (first, last) = listed.fragments;
         let own = times.get(usize::try_from(first.checked_sub(1)?).ok()?..usize::try_from(last).ok()?)?;
         let period = (own.first()?.0, own.last()?.1);

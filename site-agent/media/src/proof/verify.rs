@@ -6,7 +6,7 @@ use std::io::Read;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::Segment;
-use wire::{LedgerId, OriginId, SegmentNumber, Seq, UnixMicros};
+use wire::{LedgerId, OriginId, SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::boxes::FileBoxes;
 use super::file::{ExportContents, read};
@@ -231,7 +231,9 @@ impl Check {
         let time = |number: u32| times.get(usize::try_from(number).ok()?.checked_sub(1)?);
         for (number, (in_file, found)) in (first..=last).zip(found) {
             let when = || match time(number) {
-                Some((from, to)) => format!(" (recorded {} to {})", rfc3339(*from), rfc3339(*to)),
+                Some(TimeRange { start: from, end: to }) => {
+                    format!(" (recorded {} to {})", rfc3339(*from), rfc3339(*to))
+                }
                 None => String::new(),
             };
             match found.as_ref().map(|found| self.fragment(&name, recorded, number, found)) {
@@ -241,7 +243,7 @@ impl Check {
             }
         }
         let (from, to) = time(first).zip(time(last)).ok_or("its entry has fewer fragments than the proof")?;
-        let (from, to) = (from.0.0, to.1.0);
+        let (from, to) = (from.start.0, to.end.0);
         if segment.shown_us.0 < from || to < segment.shown_us.1 || segment.shown_us.1 < segment.shown_us.0 {
             problems.push("it was recorded at a different time than the proof says".to_owned());
         }
@@ -254,11 +256,13 @@ impl Check {
         Ok(((from, to), problems))
     }
 
-    pub(super) fn proven(&mut self, entry: &Segment, number: u32, time: Option<&(UnixMicros, UnixMicros)>) {
+    pub(super) fn proven(&mut self, entry: &Segment, number: u32, time: Option<&TimeRange>) {
         self.report.proven += 1;
         let listed =
             usize::try_from(number).ok().and_then(|number| entry.fragments.get(number.checked_sub(1)?));
-        let Some((from, to)) = time.filter(|_| listed.is_some_and(|listed| listed.frames_lost)) else {
+        let Some(TimeRange { start: from, end: to }) =
+            time.filter(|_| listed.is_some_and(|listed| listed.frames_lost))
+        else {
             return;
         };
         match self.report.frames_lost.last_mut() {

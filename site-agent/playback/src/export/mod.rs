@@ -20,7 +20,7 @@ mod write;
 use std::io;
 
 use archive::ArchiveError;
-use wire::UnixMicros;
+use wire::TimeRange;
 
 use crate::footage::StreamFootage;
 pub use choice::RecorderChoice;
@@ -50,7 +50,7 @@ pub enum ExportError {
 /// Exports a range to a writer, without the latest footage, which isn't in the ledger yet and therefore can't be proven.
 pub fn export_range(
     footage: &StreamFootage<'_>,
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
     into: &mut impl io::Write,
 ) -> Result<ExportSummary, ExportError> {
     let plan = ExportPlan::make(footage, range, &footage.timeline(range)?, false)?;
@@ -63,6 +63,8 @@ pub fn export_range(
 
 #[cfg(test)]
 mod tests {
+    use wire::UnixMicros;
+
     use std::time::Duration;
 
     use archive::fixtures::{ledger, open_ledger, record, site};
@@ -90,7 +92,7 @@ mod tests {
         let export = || {
             let (footage, mut file) =
                 (StreamFootage::new(&archive, &NoUnfinishedSegments, &site, &own.stream), Vec::new());
-            let summary = export_range(&footage, (UnixMicros(0), UnixMicros(60_000_000)), &mut file).unwrap();
+            let summary = export_range(&footage, TimeRange::from_micros(0, 60_000_000), &mut file).unwrap();
             assert!(summary.fragments > 0);
             file
         };

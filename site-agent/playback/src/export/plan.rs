@@ -16,7 +16,7 @@ use timeline::Timeline;
 use timeline::coverage::{RecordingCompleteness, RecordingOverlap, Span, SpanKind};
 use timeline::others::OtherArchives;
 use wire::proto::{GapCause, Segment};
-use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::ExportError;
 use super::seams::Reach;
@@ -36,7 +36,7 @@ pub struct ExportPlan {
     pub site: SiteId,
     pub stream: StreamId,
     /// The requested range.
-    pub asked: (UnixMicros, UnixMicros),
+    pub asked: TimeRange,
     /// Start of the footage in the file.
     pub from: UnixMicros,
     /// End of the footage in the file (exclusive).
@@ -101,7 +101,7 @@ pub(super) struct FragmentRange {
     pub(super) start: UnixMicros,
     pub(super) end: UnixMicros,
     /// The part of the range that these fragments cover.
-    pub(super) shown: (UnixMicros, UnixMicros),
+    pub(super) shown: TimeRange,
     pub(super) time_error_us: u32,
 }
 
@@ -120,7 +120,7 @@ impl FragmentRange {
             last: last.part,
             start: first.start,
             end: last.end,
-            shown: (first.start, last.end),
+            shown: TimeRange::new(first.start, last.end),
             time_error_us: segment.time_error_us,
         })
     }
@@ -143,7 +143,7 @@ impl ExportPlan {
     /// Like [`Self::make`], but names no recorders.
     pub(crate) fn of_footage(
         footage: &StreamFootage<'_>,
-        asked: (UnixMicros, UnixMicros),
+        asked: TimeRange,
         timeline: &Timeline,
         with_tails: bool,
     ) -> Result<Self, ExportError> {
@@ -152,8 +152,8 @@ impl ExportPlan {
             site: site.clone(),
             stream: stream.clone(),
             asked,
-            from: asked.1,
-            to: asked.0,
+            from: asked.end,
+            to: asked.start,
             not_exported: Vec::new(),
             stop: None,
             conflicts: timeline.conflicts.clone(),
@@ -178,7 +178,7 @@ impl ExportPlan {
                     ledger,
                     seq: Some(seq),
                     segment,
-                    place: RecordingCompleteness::Held,
+                    place: RecordingCompleteness::Complete,
                     ..
                 } => {
                     plan.add_segment(archive, (span, reach), (ledger, *segment), *seq)?;
@@ -188,12 +188,12 @@ impl ExportPlan {
                 {
                     let shown = |tail: &&UnfinishedSpan| {
                         let of_it = tail.ledger == *ledger && tail.segment == *segment;
-                        of_it && reaches((tail.start, tail.end), span.start)
+                        of_it && reaches(TimeRange::new(tail.start, tail.end), span.start)
                     };
                     let tail = open.iter().find(shown).zip(tails.read(ledger, *segment, 0));
                     // It may have been committed since the timeline was read.
                     let committed =
-                        archive.seq_of(ledger, *segment)?.filter(|seq| archive.holds(ledger, *seq));
+                        archive.seq_of(ledger, *segment)?.filter(|seq| archive.is_present(ledger, *seq));
                     match (committed, tail) {
                         (Some(seq), _) => {
                             plan.add_segment(archive, (span, reach), (ledger, *segment), seq)?
@@ -235,8 +235,8 @@ impl ExportPlan {
             let is_own = |piece: &&FragmentRange| {
                 piece.seq.is_some_and(|seq| doubted.contains(piece.ledger.origin, seq))
             };
-            let times = plan.pieces.iter().filter(is_own).map(|piece| (piece.start, piece.end));
-            let in_file = times.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)));
+            let times = plan.pieces.iter().filter(is_own).map(|piece| TimeRange::new(piece.start, piece.end));
+            let in_file = times.reduce(TimeRange::hull);
             plan.clock.extend(in_file.map(|part| doubted.declared(part)));
         }
         plan.clock.sort_by_key(|part| part.from_us);
@@ -244,11 +244,17 @@ impl ExportPlan {
     }
 
     /// Names a time just before or after the range as requested, but left out.
-    pub(super) fn withhold(&mut self, (start, end): (UnixMicros, UnixMicros)) {
-        if end == self.asked.0 || start == self.asked.1 {
-            self.asked = (self.asked.0.min(start), self.asked.1.max(end));
+    pub(super) fn withhold(&mut self, time: TimeRange) {
+        if time.end == self.asked.start || time.start == self.asked.end {
+            self.asked = self.asked.hull(time);
             let detail = "it is stored together with footage that the exporter may not see".to_owned();
-            self.not_exported.push(ExportGap { start, end, state: WITHHELD, cause: None, detail });
+            self.not_exported.push(ExportGap {
+                start: time.start,
+                end: time.end,
+                state: WITHHELD,
+                cause: None,
+                detail,
+            });
         }
     }
 
@@ -310,7 +316,7 @@ impl ExportPlan {
         let read = || self.others.reader(archive, ledger, segment)?.part(0);
         let header = if self.headers.contains_key(&piece.header) { None } else { unless_elsewhere(read())? };
         let lasts = piece.lasts_90k(segment);
-        if !self.push(span, FragmentRange { shown: (span.start, span.end), ..piece }, header) {
+        if !self.push(span, FragmentRange { shown: span.time(), ..piece }, header) {
             return Ok(());
         }
         self.lengthen(lasts);
@@ -325,7 +331,7 @@ impl ExportPlan {
 
     /// The first unbroken run of those that may be seen.
     fn in_sight(&self, all: Vec<CandidateFragment>) -> Vec<CandidateFragment> {
-        let is_seen = |one: &CandidateFragment| self.sight.covers((one.start, one.end));
+        let is_seen = |one: &CandidateFragment| self.sight.covers(TimeRange::new(one.start, one.end));
         all.into_iter().skip_while(|one| !is_seen(one)).take_while(is_seen).collect()
     }
 
@@ -348,12 +354,13 @@ impl ExportPlan {
             choices.iter().rfind(|choice| choice.key && choice.start <= reach.from).or(choices.first())?;
         let overlap = FragmentRange::of(ledger, (seq, &earlier), [first, choices.last()?])?;
         let [.., before, piece] = self.pieces.as_mut_slice() else { return None };
-        if earlier.end_us != segment.start_us || before.shown.0 > seam {
+        if earlier.end_us != segment.start_us || before.shown.start > seam {
             return None;
         }
-        (before.shown.1, piece.shown.0) = (before.shown.1.min(seam), seam);
+        (before.shown.end, piece.shown.start) = (before.shown.end.min(seam), seam);
         self.lengthen(overlap.lasts_90k(&earlier));
-        self.pieces.insert(self.pieces.len() - 1, FragmentRange { shown: (seam, seam), ..overlap });
+        self.pieces
+            .insert(self.pieces.len() - 1, FragmentRange { shown: TimeRange::new(seam, seam), ..overlap });
         Some(())
     }
 
@@ -372,10 +379,10 @@ impl ExportPlan {
         let piece = self
             .pieces
             .last_mut()
-            .filter(|piece| later.start_us == segment.end_us && piece.shown.1 <= seam)?;
-        piece.shown.1 = seam;
+            .filter(|piece| later.start_us == segment.end_us && piece.shown.end <= seam)?;
+        piece.shown.end = seam;
         self.lengthen(overlap.lasts_90k(&later));
-        self.pieces.push(FragmentRange { shown: (seam, seam), ..overlap });
+        self.pieces.push(FragmentRange { shown: TimeRange::new(seam, seam), ..overlap });
         Some(())
     }
 
@@ -402,7 +409,7 @@ impl ExportPlan {
         let lead = FragmentRange::of(&piece.ledger, (seq, &earlier), ends)
             .filter(|_| earlier.end_us == piece.start.0)?;
         self.lengthen(lead.lasts_90k(&earlier));
-        self.pieces.insert(0, FragmentRange { shown: (piece.start, piece.start), ..lead });
+        self.pieces.insert(0, FragmentRange { shown: TimeRange::new(piece.start, piece.start), ..lead });
         Some(())
     }
 
@@ -415,7 +422,7 @@ impl ExportPlan {
     ) -> Option<(Seq, Segment)> {
         let number = SegmentNumber(number);
         let elsewhere = || self.others.segment(ledger, number).ok()?.map(|other| (other.seq, other.entry));
-        let (seq, entry) = archive.held_segment(ledger, number).ok()?.or_else(elsewhere)?;
+        let (seq, entry) = archive.present_segment(ledger, number).ok()?.or_else(elsewhere)?;
         Some((seq, entry.segment().filter(|other| other.header_hash == header)?.clone()))
     }
 
@@ -433,7 +440,7 @@ impl ExportPlan {
             last: last.part,
             start: first.start,
             end: last.end,
-            shown: (span.start, span.end),
+            shown: span.time(),
             time_error_us: 0,
         };
         if self.push(span, piece, Some(header)) {
@@ -450,8 +457,11 @@ impl ExportPlan {
         ledger: &LedgerId,
         number: SegmentNumber,
     ) -> Option<(&'a CandidateFragment, &'a CandidateFragment)> {
-        let first = choices.iter().position(|choice| reaches((choice.start, choice.end), reach.from))?;
-        let last = begun_by(choices, |choice| (choice.start, choice.end), reach.to).checked_sub(1)?;
+        let first = choices
+            .iter()
+            .position(|choice| reaches(TimeRange::new(choice.start, choice.end), reach.from))?;
+        let last =
+            begun_by(choices, |choice| TimeRange::new(choice.start, choice.end), reach.to).checked_sub(1)?;
         let goes_on = self.pieces.last().is_some_and(|before| {
             let next = choices.get(first).map(|choice| choice.part);
             before.ledger == *ledger && before.number == number && before.last.checked_add(1) == next
@@ -480,14 +490,15 @@ impl ExportPlan {
             if let Some(why) = self.conflict(&header) {
                 let at = piece.start.max(span.start);
                 self.stop = Some(ExportCutoff { at, why });
-                let to = self.asked.1;
+                let to = self.asked.end;
                 self.leave_out(&Span { start: at, end: to, what: span.what.clone() }, "stopped", None, why);
                 return false;
             }
             self.audio = self.audio.take().or_else(|| header.audio.clone());
             self.headers.insert(piece.header, header);
         }
-        piece.shown.0 = self.pieces.last().map_or(piece.shown.0, |before| piece.shown.0.max(before.shown.1));
+        piece.shown.start =
+            self.pieces.last().map_or(piece.shown.start, |before| piece.shown.start.max(before.shown.end));
         self.pieces.push(piece);
         true
     }
@@ -519,7 +530,7 @@ pub(super) fn unless_elsewhere<T>(read: archive::Result<T>) -> Result<Option<T>,
 fn segment_choices(segment: &Segment) -> Vec<CandidateFragment> {
     let fragments = (1..).zip(fragment_times(segment)).zip(&segment.fragments);
     fragments
-        .map(|((part, (start, end)), one)| CandidateFragment { part, start, end, key: one.key })
+        .map(|((part, TimeRange { start, end }), one)| CandidateFragment { part, start, end, key: one.key })
         .collect()
 }
 

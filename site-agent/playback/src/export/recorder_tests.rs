@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use wire::proto::entry::Kind;
 use wire::proto::{Salvage, Segment, SegmentName};
 use wire::signing::testing::Installation;
-use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, Seq, UnixMicros};
+use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::{Export, ExportError, RecorderChoice, Selection};
 use crate::StreamFootage;
@@ -78,7 +78,8 @@ impl Machine {
         let (site, stream) = (site(), ledger(SITE).stream);
         let footage = StreamFootage::new(&self.archive, &NoUnfinishedSegments, &site, &stream);
         let choice = choice.map(|text| text.parse::<RecorderChoice>().unwrap());
-        let plan = Selection::make(&footage, (at(0), at(7750)), choice.as_ref())?.plan(&footage, false)?;
+        let plan = Selection::make(&footage, TimeRange::new(at(0), at(7750)), choice.as_ref())?
+            .plan(&footage, false)?;
         let file = Export::begin(&self.archive, &NoUnfinishedSegments, plan)
             .collect::<Result<Vec<_>, _>>()?
             .concat();

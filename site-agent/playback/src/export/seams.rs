@@ -7,7 +7,7 @@ use std::time::Duration;
 use media::proof::MIN_DURATION;
 use timeline::Timeline;
 use timeline::coverage::{SEAM_OVERLAP, Span, SpanKind};
-use wire::{OriginKind, UnixMicros};
+use wire::{OriginKind, TimeRange, UnixMicros};
 
 /// Limits what a card's entry can claim.
 const TIME_ERROR_MAX: Duration = Duration::from_secs(5);
@@ -28,7 +28,8 @@ impl Reach {
             if !other.is_some_and(|other| is_seam(&span.what, &other.what)) {
                 return Duration::ZERO;
             }
-            let error = timeline.time_error_us(at - MIN_DURATION, at + MIN_DURATION).unwrap_or(0);
+            let error =
+                timeline.time_error_us(TimeRange::new(at - MIN_DURATION, at + MIN_DURATION)).unwrap_or(0);
             SEAM_OVERLAP + Duration::from_micros(error.into()).min(TIME_ERROR_MAX)
         };
         Self {

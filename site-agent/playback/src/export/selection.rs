@@ -5,7 +5,7 @@ use timeline::coverage::{RecordedSegment, Span};
 use timeline::{RunFootage, Timeline};
 use wire::signing::{EntryPlace, verify_entry};
 use wire::transport::CertificateSubject;
-use wire::{OriginKind, UnixMicros};
+use wire::{OriginKind, TimeRange};
 
 use super::ExportError;
 use super::choice::RecorderChoice;
@@ -23,15 +23,15 @@ pub struct Selection {
     /// The spans of which a hub node that can't be asked may have frames.
     pub unseen: Vec<Span>,
     /// The recorded times at the ends of the range that can't be played without footage out of sight.
-    pub withheld: Vec<(UnixMicros, UnixMicros)>,
-    range: (UnixMicros, UnixMicros),
+    pub withheld: Vec<TimeRange>,
+    range: TimeRange,
     choice: Option<RecorderChoice>,
 }
 
 impl Selection {
     pub fn make(
         footage: &StreamFootage<'_>,
-        range: (UnixMicros, UnixMicros),
+        range: TimeRange,
         choice: Option<&RecorderChoice>,
     ) -> Result<Self, ExportError> {
         let RangeInSight { range, withheld } = range_in_sight(footage, range)?;
@@ -75,7 +75,7 @@ impl ExportPlan {
     /// Plans the export of a timeline. `with_tails` includes the latest footage, which can't be proven yet.
     pub fn make(
         footage: &StreamFootage<'_>,
-        asked: (UnixMicros, UnixMicros),
+        asked: TimeRange,
         timeline: &Timeline,
         with_tails: bool,
     ) -> Result<Self, ExportError> {

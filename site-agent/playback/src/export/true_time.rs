@@ -7,11 +7,9 @@ use std::time::Duration;
 
 use timeline::Timeline;
 use timeline::coverage::{Span, SpanKind};
-use wire::UnixMicros;
+use wire::TimeRange;
 
 use crate::footage::StreamFootage;
-
-type Period = (UnixMicros, UnixMicros);
 
 /// How much longer a range may become to include both times, if the export would otherwise have a gap.
 const WIDENED_FOR_GAP_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -21,22 +19,22 @@ const WIDENED_MAX: Duration = Duration::from_secs(3600);
 /// The range of stored time to export, with its timeline. Footage that is stored within `asked` is never given up.
 pub(super) fn stored_range(
     footage: &StreamFootage<'_>,
-    asked: Period,
-) -> archive::Result<(Period, Timeline)> {
+    asked: TimeRange,
+) -> archive::Result<(TimeRange, Timeline)> {
     let timeline = footage.timeline(asked)?;
     let Some(misdated) = timeline.misdated() else { return Ok((asked, timeline)) };
     let may_have_footage = |span: &&Span| !matches!(span.what, SpanKind::Gap { .. } | SpanKind::Future);
     if !timeline.spans.iter().any(|span| may_have_footage(&span)) {
         return Ok((misdated.stored, footage.stored_timeline(&misdated)?));
     }
-    let both = (asked.0.min(misdated.stored.0), asked.1.max(misdated.stored.1));
+    let both = asked.hull(misdated.stored);
     let most = if misdated.fills_gap { WIDENED_FOR_GAP_MAX } else { WIDENED_MAX };
-    if both == asked || both.1.since(both.0) > asked.1.since(asked.0) + most {
+    if both == asked || both.duration() > asked.duration() + most {
         return Ok((asked, timeline));
     }
     let wider = footage.timeline(both)?;
     let is_wanted = |span: &Span| match &span.what {
-        _ if asked.0 <= span.start && span.end <= asked.1 => true,
+        _ if asked.start <= span.start && span.end <= asked.end => true,
         SpanKind::Recorded { ledger, seq: Some(seq), .. } => misdated.contains(ledger.origin, *seq),
         _ => false,
     };

@@ -8,8 +8,8 @@ use std::time::Duration;
 use media::VIDEO_TIMESCALE;
 use timeline::Timeline;
 use timeline::coverage::{Span, SpanKind};
-use wire::UnixMicros;
 use wire::proto::Segment;
+use wire::{TimeRange, UnixMicros};
 
 use crate::footage::StreamFootage;
 
@@ -26,7 +26,7 @@ pub(super) fn unseen(footage: &StreamFootage<'_>, timeline: &Timeline) -> Vec<Sp
 
 /// The time of the next frame, if `at` is elsewhere only because it lies between two frames.
 pub(crate) fn next_frame(footage: &StreamFootage<'_>, at: UnixMicros) -> archive::Result<Option<UnixMicros>> {
-    let timeline = footage.timeline((at - INTERVAL_MAX * 2, at + INTERVAL_MAX * 2))?;
+    let timeline = footage.timeline(TimeRange::new(at - INTERVAL_MAX * 2, at + INTERVAL_MAX * 2))?;
     let mut short = holes(footage, &timeline.spans).filter(|hole| hole.is_between_frames);
     Ok(short.find(|hole| (hole.start..hole.end).contains(&at)).map(|hole| hole.end))
 }
@@ -106,7 +106,7 @@ mod tests {
         let partner = LedgerId { origin: ledger(2).origin.with_kind(OriginKind::Partner), ..ledger(2) };
         record(&archive, &own, 0..16, |frame| frame * FRAME_MS);
         record(&archive, &partner, 16..32, |frame| (frame - 1) * FRAME_MS + hole_ms);
-        let (period, link) = ((UnixMicros::MIN, UnixMicros::MAX), Box::new(Down));
+        let (period, link) = (TimeRange::ALL, Box::new(Down));
         let keeper = OtherArchive { node: "hub-1".to_owned(), period, uploads_stalled: Some(at(3800)), link };
         let others = OtherArchives::new(&site, [keeper]);
         check(&StreamFootage {
@@ -119,7 +119,7 @@ mod tests {
     fn the_time_between_two_consecutive_frames_stops_no_export_and_no_picture() {
         for hole_ms in [1, FRAME_MS, FRAME_MS + 40] {
             after_a_theft(hole_ms, |footage| {
-                let selection = Selection::make(footage, (at(0), at(7000)), None).unwrap();
+                let selection = Selection::make(footage, TimeRange::new(at(0), at(7000)), None).unwrap();
                 assert!(selection.timeline.elsewhere().is_some() && selection.unseen.is_empty());
                 let plan = selection.plan(footage, false).unwrap();
                 assert!(!plan.is_incomplete());
@@ -128,7 +128,7 @@ mod tests {
                 assert!(verify_export(file.as_slice()).ok);
                 assert_eq!(frames_in(&file)[..28], Vec::from_iter(0..28));
                 assert!(frames_in(&still::read(footage, at(3750)).unwrap().0).contains(&16));
-                for range in [(at(0), at(3751)), (at(3750), at(7000))] {
+                for range in [TimeRange::new(at(0), at(3751)), TimeRange::new(at(3750), at(7000))] {
                     assert_eq!(Selection::make(footage, range, None).unwrap().unseen, []);
                 }
             });
@@ -159,7 +159,10 @@ mod tests {
                     context: footage.context.clone(),
                     ..*footage
                 };
-                Selection::make(&footage, (at(20_100), at(21_900)), None).unwrap().plan(&footage, false).err()
+                Selection::make(&footage, TimeRange::new(at(20_100), at(21_900)), None)
+                    .unwrap()
+                    .plan(&footage, false)
+                    .err()
             };
             assert!(matches!(refusal(OtherArchives::default()), Some(ExportError::Nothing)));
             assert!(matches!(
@@ -172,7 +175,7 @@ mod tests {
     #[test]
     fn a_time_that_has_room_for_a_frame_is_missing() {
         after_a_theft(2 * FRAME_MS, |footage| {
-            let selection = Selection::make(footage, (at(0), at(7000)), None).unwrap();
+            let selection = Selection::make(footage, TimeRange::new(at(0), at(7000)), None).unwrap();
             let unseen = selection.unseen.iter().map(|span| (span.start, span.end));
             assert_eq!(Vec::from_iter(unseen), [(at(3750), at(3800)), (at(3800), at(4250))]);
             assert!(selection.plan(footage, false).unwrap().is_incomplete());

@@ -14,11 +14,11 @@ use media::proof::{
 use media::read::{Header, parse_fragment};
 use prost::Message;
 use timeline::coverage::{RecordingOverlap, cause_name};
-use wire::UnixMicros;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{FragmentBox, GapCause, Receipt};
+use wire::{TimeRange, UnixMicros};
 
 use super::plan::{FragmentRange, unless_elsewhere};
 use super::{ExportError, ExportGap, ExportPlan};
@@ -75,7 +75,7 @@ pub struct Export<T> {
     hasher: blake3::Hasher,
     proven: Vec<SegmentProof>,
     /// When the footage written so far was recorded.
-    written: Option<(UnixMicros, UnixMicros)>,
+    written: Option<TimeRange>,
     /// The keyframe index, which is written last.
     index: Option<Bytes>,
     done: bool,
@@ -110,12 +110,12 @@ impl CurrentSegment {
     }
 
     /// When the fragment was recorded, according to the ledger entry or, for a tail, to the fragment itself.
-    fn times(&self, fragment: u32, info: &FragmentBox) -> (UnixMicros, UnixMicros) {
+    fn times(&self, fragment: u32, info: &FragmentBox) -> TimeRange {
         let times = self.entry.as_ref().and_then(Entry::segment).map(fragment_times);
         let index = usize::try_from(fragment).unwrap_or(usize::MAX).saturating_sub(1);
         let listed = times.and_then(|times| times.get(index).copied());
         let start = UnixMicros(info.first_arrival_us);
-        listed.unwrap_or((start, UnixMicros(info.end_us).max(start + MIN_DURATION)))
+        listed.unwrap_or(TimeRange::new(start, UnixMicros(info.end_us).max(start + MIN_DURATION)))
     }
 }
 
@@ -180,7 +180,8 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             }
             self.index = Some(exporter.finish());
             if let Some(written) = self.written {
-                (self.summary.from, self.summary.to) = written;
+                self.summary.from = written.start;
+                self.summary.to = written.end;
             }
             return Ok(Some(proof_box(&self.document()?.encode())));
         }
@@ -249,7 +250,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         self.summary.frames += intact.video.len() as u64;
         self.hasher.update(&exported.data);
         let times = open.times(fragment, &intact.info);
-        self.summary.note_time(exported.start_90k, times.0);
+        self.summary.note_time(exported.start_90k, times.start);
         self.prove(fragment, times);
         Ok(Some(exported.data))
     }
@@ -300,11 +301,11 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     }
 
     /// Adds a fragment to the proof.
-    fn prove(&mut self, fragment: u32, (start, end): (UnixMicros, UnixMicros)) {
+    fn prove(&mut self, fragment: u32, time: TimeRange) {
         let Some(CurrentSegment { piece, entry, head_before, receipt, .. }) = &self.open else { return };
-        self.written = Some((self.written.map_or(start, |(from, _)| from), end));
-        let shown_from = piece.shown.0.max(start).0;
-        let shown_to = piece.shown.1.min(end).0.max(shown_from);
+        self.written = Some(TimeRange::new(self.written.map_or(time.start, |time| time.start), time.end));
+        let shown_from = piece.shown.start.max(time.start).0;
+        let shown_to = piece.shown.end.min(time.end).0.max(shown_from);
         let goes_on = self.proven.last_mut().filter(|last| {
             last.origin == piece.ledger.origin
                 && last.segment == piece.number
@@ -313,7 +314,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         });
         if let Some(last) = goes_on {
             last.fragments.1 = fragment;
-            last.shown_us.1 = last.shown_us.1.max(piece.shown.1.min(end).0);
+            last.shown_us.1 = last.shown_us.1.max(piece.shown.end.min(time.end).0);
             return;
         }
         self.proven.push(SegmentProof {
@@ -364,8 +365,8 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             stream: self.plan.stream.clone(),
             from_us: self.summary.from.0,
             to_us: self.summary.to.0,
-            requested_from_us: self.plan.asked.0.0,
-            requested_to_us: self.plan.asked.1.0,
+            requested_from_us: self.plan.asked.start.0,
+            requested_to_us: self.plan.asked.end.0,
             segments: std::mem::take(&mut self.proven),
             gaps: gaps.collect(),
             conflicts: self.plan.conflicts.iter().map(proven).collect(),
@@ -385,8 +386,8 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     /// The signed entries of gaps and deletions that overlap what isn't in the file.
     fn gap_entries(&self) -> Result<Vec<GapProof>, ExportError> {
         let gaps = &self.summary.not_exported;
-        let all = gaps.iter().map(|gap| (gap.start, gap.end));
-        let Some(all) = all.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1))) else {
+        let all = gaps.iter().map(|gap| TimeRange::new(gap.start, gap.end));
+        let Some(all) = all.reduce(TimeRange::hull) else {
             return Ok(Vec::new());
         };
         let found = self.plan.others.gap_entries(&self.archive, (&self.plan.site, &self.plan.stream), all)?;
@@ -413,7 +414,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     fn name_holes(&mut self) {
         let gaps = self.summary.not_exported.iter().map(|part| (part.start.0, part.end.0));
         let shown = self.proven.iter().map(|segment| segment.shown_us);
-        let holes = uncovered_ranges((self.plan.asked.0.0, self.plan.asked.1.0), gaps.chain(shown));
+        let holes = uncovered_ranges((self.plan.asked.start.0, self.plan.asked.end.0), gaps.chain(shown));
         self.summary.not_exported.extend(holes.into_iter().map(|(start, end)| ExportGap {
             start: UnixMicros(start),
             end: UnixMicros(end),

@@ -14,7 +14,7 @@ use timeline::TimelineContext;
 use timeline::coverage::{CoverageState, ENTRY_DELAY_MAX, GapCause, SummarySpan};
 use timeline::others::OwnStream;
 use timeline::runs::SiteRunIndex;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::FeedItem;
 use crate::error::PlaybackError;
@@ -110,14 +110,14 @@ impl RecordedFeed {
             return self.end(footage, &[]);
         }
         // Before the listing: a segment that is finished in between is then in both, not in neither.
-        let ahead = overview(footage, (position, self.to.min(now)), now)?;
+        let ahead = overview(footage, TimeRange::new(position, self.to.min(now)), now)?;
         if let Some(span) = ahead.iter().find(|span| span.state == CoverageState::Elsewhere) {
             self.skipped = Some(ArchiveError::Elsewhere(span.detail.clone()).into());
         }
         let (listed, until) = (self.playlist.segments.len(), self.to.min(position + WINDOW));
         // More fragments may have arrived at the same time as the last.
         let from = self.searched.max(position - MIN_DURATION);
-        self.playlist.extend(&recordings(footage, (from, until))?, true);
+        self.playlist.extend(&recordings(footage, TimeRange::new(from, until))?, true);
         self.unread.extend(self.playlist.segments.iter().skip(listed).cloned());
         self.playlist.segments = Vec::from_iter(self.playlist.segments.pop());
         if !self.unread.is_empty() {
@@ -173,10 +173,10 @@ impl RecordedFeed {
 /// Cheap even for years, and it has the unfinished segments of other hub nodes.
 fn overview(
     footage: &StreamFootage<'_>,
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
     now: UnixMicros,
 ) -> archive::Result<Vec<SummarySpan>> {
-    if range.0 >= range.1 {
+    if range.start >= range.end {
         return Ok(Vec::new());
     }
     let StreamFootage { archive, tails, site, stream, .. } = *footage;

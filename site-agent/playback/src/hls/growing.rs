@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use media::proof::MIN_DURATION;
 use parking_lot::Mutex;
-use wire::UnixMicros;
 use wire::shares::SharedLimit;
+use wire::{TimeRange, UnixMicros};
 
 use super::playlist_file;
 use super::render::{Player, render};
@@ -52,15 +52,21 @@ impl GrowingPlaylists {
     pub(super) fn render(
         &self,
         footage: &StreamFootage<'_>,
-        (from, to): (UnixMicros, UnixMicros),
+        range: TimeRange,
         player: &Player,
         now: UnixMicros,
     ) -> Result<Option<String>, PlaybackError> {
         let StreamFootage { archive, site, stream, .. } = *footage;
         let folder = archive.dir().join(FOLDER);
-        let path = folder.join(format!("{site}_{}_{}_{}_{}", stream.camera(), stream.stream(), from.0, to.0));
+        let path = folder.join(format!(
+            "{site}_{}_{}_{}_{}",
+            stream.camera(),
+            stream.stream(),
+            range.start.0,
+            range.end.0
+        ));
         let playlists = self.0.get_or_init(|| Mutex::new(of_previous_run(&folder, now)));
-        let Some(slot) = find_or_add(&mut playlists.lock(), &path, (from, to), &player.caller, now)? else {
+        let Some(slot) = find_or_add(&mut playlists.lock(), &path, range, &player.caller, now)? else {
             return Ok(None);
         };
         let mut slot = slot.lock();
@@ -69,16 +75,17 @@ impl GrowingPlaylists {
         let playlist = match &mut *slot {
             Some(playlist) => playlist,
             None => {
-                let examples = recordings(footage, (from.min(now - EXAMPLES), now))?;
+                let examples = recordings(footage, TimeRange::new(range.start.min(now - EXAMPLES), now))?;
                 slot.insert(Playlist::growing(&examples))
             }
         };
         if !playlist.has_ended {
             // More fragments may have arrived at the same time as the last.
-            let from = playlist.end().map_or(from, |end| end - MIN_DURATION);
-            let new = if from < to { recordings(footage, (from, to))? } else { Vec::new() };
+            let from = playlist.end().map_or(range.start, |end| end - MIN_DURATION);
+            let unlisted = TimeRange::new(from, range.end);
+            let new = if unlisted.is_empty() { Vec::new() } else { recordings(footage, unlisted)? };
             let listed = playlist.segments.len();
-            playlist.extend(&new, now >= to + LAST_FOOTAGE);
+            playlist.extend(&new, now >= range.end + LAST_FOOTAGE);
             if (is_new || playlist.has_ended || playlist.segments.len() > listed)
                 && let Err(error) = playlist_file::append(&path, playlist, listed)
             {
@@ -105,7 +112,7 @@ fn of_previous_run(folder: &Path, now: UnixMicros) -> BTreeMap<PathBuf, Remember
 fn find_or_add(
     playlists: &mut BTreeMap<PathBuf, RememberedPlaylist>,
     path: &Path,
-    (from, to): (UnixMicros, UnixMicros),
+    range: TimeRange,
     caller: &str,
     now: UnixMicros,
 ) -> Result<Option<Slot>, PlaybackError> {
@@ -116,11 +123,11 @@ fn find_or_add(
         }
         is_played
     });
-    let minutes = (to.since(from).as_secs() / 600 + 1) * 10;
+    let minutes = (range.end.since(range.start).as_secs() / 600 + 1) * 10;
     let slot = match playlists.get(path) {
-        Some(known) if now < to + FORGOTTEN_AFTER => known.slot.clone(),
+        Some(known) if now < range.end + FORGOTTEN_AFTER => known.slot.clone(),
         // Later viewers get the backlog, too.
-        _ if to <= now => return Ok(None),
+        _ if range.end <= now => return Ok(None),
         _ => match MINUTES.admit(caller, minutes, playlists.values().map(|one| (&one.caller, one.minutes))) {
             Ok(()) => Slot::default(),
             Err(why) if why.is_own() => return Err(PlaybackError::ViewerLimit(format!("{why}; {ADVICE}"))),
@@ -140,7 +147,8 @@ mod tests {
     fn one_caller_cannot_use_up_the_playlists_of_all() {
         let (mut playlists, now) = (BTreeMap::new(), UnixMicros(0));
         let mut play = |caller: &str, number: usize| {
-            let (path, day) = (format!("{caller}-{number}"), (now, now + Duration::from_secs(24 * 3600)));
+            let (path, day) =
+                (format!("{caller}-{number}"), TimeRange::new(now, now + Duration::from_secs(24 * 3600)));
             find_or_add(&mut playlists, Path::new(&path), day, caller, now).is_ok()
         };
         assert_eq!((0..100).filter(|number| play("greedy", *number)).count(), 10);

@@ -8,7 +8,7 @@ mod render;
 mod segments;
 
 use archive::ArchiveError;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
@@ -23,7 +23,7 @@ pub use segments::StoredSegment;
 pub fn playlist(
     footage: &StreamFootage<'_>,
     growing: &GrowingPlaylists,
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
     player: &Player,
     now: UnixMicros,
 ) -> Result<String, PlaybackError> {

@@ -5,7 +5,7 @@ use media::pictures::Pictures;
 use media::read::ParsedFragment;
 use media::remux::{init_segment, media_segment};
 use media::{AudioTrack, Sample, VideoCodec, VideoTrack};
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::durations::last_until_next_shown;
 use crate::error::PlaybackError;
@@ -26,7 +26,7 @@ pub struct PlayerSegment {
     /// The frames since the last keyframe, if it doesn't begin with one and is to be converted.
     pub(super) lead_in: Vec<Sample>,
     pub(super) position_90k: i64,
-    pub(super) recorded: (UnixMicros, UnixMicros),
+    pub(super) recorded: TimeRange,
     pub(super) with_header: bool,
 }
 
@@ -42,7 +42,7 @@ impl PlayerSegment {
         if self.with_header {
             data = [self.init_segment(), data].concat().into();
         }
-        MediaSegment { data, start: self.recorded.0, end: self.recorded.1 }
+        MediaSegment { data, start: self.recorded.start, end: self.recorded.end }
     }
 
     /// Each keyframe lasts until the next, so the segment keeps its length. One that doesn't begin with a keyframe stays as it is.

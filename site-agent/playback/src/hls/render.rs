@@ -1,7 +1,7 @@
 //! The text of a playlist.
 
 use media::proof::rfc3339;
-use wire::OriginKind;
+use wire::{OriginKind, TimeRange};
 
 use crate::playlist::{Playlist, SECOND_90K};
 
@@ -34,7 +34,7 @@ pub(super) fn render(playlist: &Playlist, player: &Player) -> String {
             text += &format!("#EXT-X-MAP:URI=\"{file}/header.mp4?{query}\"\n");
         }
         text += &format!("#EXT-X-PROGRAM-DATE-TIME:{}\n", rfc3339(segment.start));
-        for (start, end) in &segment.frames_lost {
+        for TimeRange { start, end } in &segment.frames_lost {
             let (at, seconds) = (rfc3339(*start), end.since(*start).as_secs_f64());
             text += &format!(
                 "#EXT-X-DATERANGE:ID=\"frames-lost-{index}-{}\",CLASS=\"holdfast.frames-lost\",START-DATE=\"{at}\",\

@@ -8,7 +8,7 @@ use media::proof::{MIN_DURATION, original_segment_name};
 use media::read::{Header, ParsedFragment, fragment_info, parse_fragment};
 use media::remux::{init_segment, playable_audio, truncate};
 use wire::entry::part_lengths;
-use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros, proto};
+use wire::{LedgerId, OriginId, SegmentNumber, TimeRange, UnixMicros, proto};
 
 use super::player_segment::{MediaSegment, PlayerSegment};
 use crate::edges::distinct_starts;
@@ -79,9 +79,9 @@ impl<'a> StoredSegment<'a> {
         let StreamFootage { archive, site, stream, .. } = *self.footage;
         let name = Some((self.ledger.clone(), self.number));
         let found = archive
-            .query(site, stream, start, start + MIN_DURATION)?
+            .query(site, stream, TimeRange::new(start, start + MIN_DURATION))?
             .into_iter()
-            .find(|one| one.held && original_segment_name(&one.ledger, &one.entry) == name);
+            .find(|one| one.present && original_segment_name(&one.ledger, &one.entry) == name);
         Ok(found
             .and_then(|one| Some(Self::committed(self.footage, one.ledger, one.entry.segment()?.clone()))))
     }
@@ -89,7 +89,7 @@ impl<'a> StoredSegment<'a> {
     /// The entry and the file of a finished segment, whatever its size.
     pub fn unchanged(&self) -> Result<(&proto::Segment, SegmentReader), PlaybackError> {
         let entry = self.entry.as_ref().ok_or_else(|| self.missing())?;
-        self.footage.check_sight((UnixMicros(entry.start_us), UnixMicros(entry.end_us)))?;
+        self.footage.check_sight(TimeRange::from_micros(entry.start_us, entry.end_us))?;
         Ok((entry, self.footage.reader(&self.ledger, entry)?))
     }
 
@@ -143,7 +143,7 @@ impl<'a> StoredSegment<'a> {
     ) -> Result<PlayerSegment, PlaybackError> {
         let (header, mut fragments) = (self.header()?, self.fragments(start_us, wanted.fragments)?);
         let (first, last) = fragments.first().zip(fragments.last()).ok_or_else(|| self.missing())?;
-        let recorded = (UnixMicros(first.info.first_arrival_us), UnixMicros(last.info.end_us));
+        let recorded = TimeRange::from_micros(first.info.first_arrival_us, last.info.end_us);
         let position_90k = wanted.position_90k.unwrap_or(first.info.decode_time_90k);
         let audio = playable_audio(&header).filter(|_| !mute).cloned();
         if let Some(duration) = wanted.duration_90k {
@@ -190,7 +190,7 @@ impl<'a> StoredSegment<'a> {
                 return Err(PlaybackError::TooLarge("the segment is too large; ask for fewer `fragments`"));
             }
             let fragment = parse_fragment(&data).map_err(|error| self.unreadable(error))?;
-            self.footage.check_sight((UnixMicros(*start), UnixMicros(fragment.info.end_us)))?;
+            self.footage.check_sight(TimeRange::from_micros(*start, fragment.info.end_us))?;
             fragments.push(fragment);
         }
         Ok(fragments)

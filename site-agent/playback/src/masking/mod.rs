@@ -11,7 +11,7 @@ use media::pictures::Pictures;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout};
 use tokio::sync::mpsc;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use crate::transcoder::{self, PIECE_CPU_SECONDS_MAX};
 pub use canvas::Canvas;
@@ -24,7 +24,7 @@ const REORDERED_MAX: i64 = 64;
 pub struct Painter<'a> {
     pub masking: &'a Masking,
     /// Frames outside it are black, as are those that can't be decoded.
-    pub range: (UnixMicros, UnixMicros),
+    pub range: TimeRange,
     pub canvas: Canvas,
     /// Digits, `-`, `+` and `:`.
     pub caption: &'a dyn Fn(UnixMicros) -> String,
@@ -112,7 +112,7 @@ impl Painter<'_> {
     }
 
     fn frame(&self, picture: Option<&[u8]>, at: UnixMicros, jitter: Duration) -> Vec<u8> {
-        let picture = picture.filter(|_| (self.range.0..self.range.1).contains(&at));
+        let picture = picture.filter(|_| (self.range.start..self.range.end).contains(&at));
         self.canvas.paint(picture, self.masking.mode, &self.masking.boxes_at(at, jitter), &(self.caption)(at))
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use access::Sight;
 use archive::ArchiveError;
 use timeline::MisdatedFootage;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use crate::error::PlaybackError;
 use crate::export::{Export, ExportError, ExportPlan, next_frame};
@@ -28,18 +28,18 @@ pub fn require_footage(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<()
 
 /// With the stored time of the picture.
 fn plan(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<(ExportPlan, UnixMicros), PlaybackError> {
-    footage.check_sight((at, at))?;
+    footage.check_sight(TimeRange::new(at, at))?;
     // The frames before it are only decoded.
     let footage = &StreamFootage { sight: Sight::unlimited(), ..footage.clone() };
     let plan_at = |at: UnixMicros| -> Result<_, ExportError> {
-        let range = (at, at + LENGTH);
+        let range = TimeRange::new(at, at + LENGTH);
         let timeline = footage.timeline(range)?;
-        let is_at_start = |one: &MisdatedFootage| one.true_time(one.stored.0) == at;
+        let is_at_start = |one: &MisdatedFootage| one.true_time(one.stored.start) == at;
         let (range, timeline) = match timeline.misdated_in_gaps().into_iter().find(is_at_start) {
             Some(misdated) => (misdated.stored, footage.stored_timeline(&misdated)?),
             None => (range, timeline),
         };
-        Ok((ExportPlan::of_footage(footage, range, &timeline, true)?, range.0))
+        Ok((ExportPlan::of_footage(footage, range, &timeline, true)?, range.start))
     };
     let planned = match plan_at(at) {
         Err(error @ ExportError::Archive(ArchiveError::Elsewhere(_))) => {

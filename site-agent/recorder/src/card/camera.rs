@@ -8,7 +8,7 @@ use archive::ArchiveError;
 use futures::future::OptionFuture;
 use tokio::sync::{Mutex, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
-use wire::{StreamId, UnixMicros, clock};
+use wire::{StreamId, TimeRange, UnixMicros, clock};
 
 use super::client::{CardClient, CardError, CardErrorKind};
 use super::context::CardContext;
@@ -17,7 +17,7 @@ use super::inspection::{Habit, Inspection};
 use super::ledger::CardLedger;
 use super::live_watch::{Devices, LiveWatch};
 use super::place::{Piece, Replayed, place};
-use super::plan::{self, Period, Scope};
+use super::plan::{self, Scope};
 use super::retries::{EmptyCard, Next, Retries, Setback};
 use crate::recording::camera::LineState;
 use crate::settings::Camera;
@@ -85,7 +85,7 @@ struct State {
     /// The settings with which replays have disturbed the live recording too often.
     barred: Option<Camera>,
     /// The gap for which the last attempt has stored footage.
-    filled: Option<Period>,
+    filled: Option<TimeRange>,
     /// No card is replayed before this.
     paused_until: Option<Instant>,
     /// There is no open gap before this.
@@ -98,7 +98,7 @@ struct State {
 struct Failure {
     setback: Setback,
     /// What is given up if there is no further attempt.
-    period: Period,
+    period: TimeRange,
     /// For the timeline.
     detail: String,
 }
@@ -156,13 +156,13 @@ impl Task {
         }
         let outcome = match (self.state.inspection.clone(), &self.state.inspection_error) {
             (None, _) => Outcome::Postponed,
-            (Some(_), Some(error)) => Outcome::Failed(Failure::of_inspection(error, &gap)),
+            (Some(_), Some(error)) => Outcome::Failed(Failure::of_inspection(error, gap)),
             // Otherwise it would be stored again and again.
             _ if self.state.filled.as_ref() == Some(&gap) => {
                 let detail = "footage from the camera's card doesn't close this gap".to_owned();
                 Outcome::Failed(Failure { setback: Setback::Final, period: gap.clone(), detail })
             }
-            (Some(inspection), None) => self.attempt(camera, &client, &inspection, &gap).await,
+            (Some(inspection), None) => self.attempt(camera, &client, &inspection, gap).await,
         };
         self.state.filled = matches!(outcome, Outcome::Filled | Outcome::Interrupted(_)).then(|| gap.clone());
         self.conclude(outcome, camera, gap).await
@@ -212,7 +212,7 @@ impl Task {
         &mut self,
         camera: &Camera,
         interruptions: u64,
-    ) -> Result<Option<Period>, ArchiveError> {
+    ) -> Result<Option<TimeRange>, ArchiveError> {
         let (mut scope, now) = ((self.context.scope)(camera), clock::wall());
         let known = self.state.interruptions.filter(|(count, at)| *count == interruptions && *at <= now);
         let (_, interrupted) = *self.state.interruptions.insert(known.unwrap_or((interruptions, now)));
@@ -223,7 +223,7 @@ impl Task {
             scope.within.start = scope.within.start.max(done_until);
         }
         let (Scope { within, ended_by }, schedule) = (scope, camera.schedule.clone());
-        let survey = self.with_ledger(move |ledger| ledger.survey(&within, schedule.as_ref())).await?;
+        let survey = self.with_ledger(move |ledger| ledger.survey(within, schedule.as_ref())).await?;
         self.state.done_until = Some(survey.done_until);
         if survey.open.is_none() && self.context.is_standby() {
             self.with_ledger(CardLedger::end).await?;
@@ -236,9 +236,9 @@ impl Task {
         camera: &Camera,
         client: &CardClient,
         inspection: &Inspection,
-        gap: &Period,
+        gap: TimeRange,
     ) -> Outcome {
-        let age = |period: &Period| inspection.at.since(period.end);
+        let age = |period: TimeRange| inspection.at.since(period.end);
         let nothing =
             |setback, period| Outcome::Failed(Failure { setback, period, detail: NOTHING.to_owned() });
         let measured = Duration::from_micros(inspection.clock.error_us);
@@ -255,7 +255,7 @@ impl Task {
                 return Outcome::Failed(Failure { setback, period: gap.clone(), detail });
             }
             Some(oldest) if oldest.since(gap.start) > OLDEST_ERROR => {
-                return nothing(Setback::Final, gap.start..oldest.min(gap.end));
+                return nothing(Setback::Final, TimeRange::new(gap.start, oldest.min(gap.end)));
             }
             Some(_) => {}
         }
@@ -313,14 +313,14 @@ impl Task {
             }
             // A slow card delivers a little at each attempt, and must still be given up.
             (Ok(Stored::Footage), Err(error)) if error.kind != CardErrorKind::Slow => {
-                Outcome::Interrupted(Failure::of(&error, &period))
+                Outcome::Interrupted(Failure::of(&error, period))
             }
-            (Ok(_), Err(error)) => Outcome::Failed(Failure::of(&error, &period)),
+            (Ok(_), Err(error)) => Outcome::Failed(Failure::of(&error, period)),
             (Ok(Stored::Footage), Ok(())) => Outcome::Filled,
             (Ok(Stored::Nothing), Ok(())) if is_cut_short => {
                 failed(Setback::BadCard, "the camera's card sends too much before this time".to_owned())
             }
-            (Ok(Stored::Nothing), Ok(())) => nothing(Setback::Nothing(age(&period)), period),
+            (Ok(Stored::Nothing), Ok(())) => nothing(Setback::Nothing(age(period)), period),
         }
     }
 
@@ -335,7 +335,7 @@ impl Task {
         &mut self,
         outcome: Outcome,
         camera: &Camera,
-        gap: Period,
+        gap: TimeRange,
     ) -> Result<Duration, ArchiveError> {
         if matches!(outcome, Outcome::Filled | Outcome::Interrupted(_)) {
             self.state.retries.start_afresh();
@@ -365,7 +365,7 @@ impl Task {
                     if setback == Setback::Unavailable {
                         self.state.fault = Some((detail.clone(), now));
                     }
-                    self.with_ledger(move |ledger| ledger.give_up(&period, detail)).await?;
+                    self.with_ledger(move |ledger| ledger.give_up(period, detail)).await?;
                 }
             }
         }
@@ -402,7 +402,7 @@ impl State {
 
 impl Failure {
     /// A camera that has just started may answer late or wrongly until its card is mounted.
-    fn of_inspection(error: &CardError, gap: &Period) -> Self {
+    fn of_inspection(error: &CardError, gap: TimeRange) -> Self {
         let failure = Self::of(error, gap);
         if failure.setback == Setback::BadCard {
             Self { setback: Setback::Unavailable, ..failure }
@@ -411,7 +411,7 @@ impl Failure {
         }
     }
 
-    fn of(error: &CardError, period: &Period) -> Self {
+    fn of(error: &CardError, period: TimeRange) -> Self {
         let unreachable = || format!("the camera's card can't be reached: {error}");
         let (setback, detail) = match error.kind {
             CardErrorKind::Slow | CardErrorKind::NoPicture | CardErrorKind::Faulty => {
@@ -439,7 +439,7 @@ fn store(ledger: &mut CardLedger, mut piece: Piece, replayed: &Replayed) -> Resu
     }
     piece.continues = ledger.has_footage_until(piece.period.start)?;
     piece.deleted_until = ledger.deleted_until(piece.period.start)?;
-    match place(&piece, &replayed.pictures, &ledger.landmarks(&piece.period)?) {
+    match place(&piece, &replayed.pictures, &ledger.landmarks(piece.period)?) {
         Err(why) => Ok(Stored::Refused(why)),
         Ok(placement) if placement.runs.is_empty() => Ok(Stored::Nothing),
         Ok(placement) => {

@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
+use wire::TimeRange;
 use wire::clock;
 
 use super::client::{CameraClock, Card, CardClient, CardError, CardErrorKind, Replay, ReplayItem};
 use super::place::{Picture, Replayed, Sound};
-use super::plan::Period;
 
 /// A replay ends here, and the rest is fetched with the next one.
 const BYTES_MAX: usize = 64 << 20;
@@ -27,9 +27,9 @@ pub(super) struct Request<'a> {
     pub(super) card: &'a Card,
     pub(super) clock: CameraClock,
     /// By our clock.
-    pub(super) period: Period,
+    pub(super) period: TimeRange,
     /// A picture from here is certain to belong into the gap. It is empty if the gap is short.
-    pub(super) needed: Period,
+    pub(super) needed: TimeRange,
     /// The replay is read no faster than so many times real time.
     pub(super) speed_max: f64,
     /// The most that the camera may have under way on the site's line.
@@ -38,15 +38,19 @@ pub(super) struct Request<'a> {
 
 /// What has arrived stays in `replayed`, also after an error.
 pub(super) async fn fetch(request: &Request<'_>, replayed: &mut Replayed) -> Result<(), CardError> {
-    let period = request.clock.to_cameras(request.period.start)..request.clock.to_cameras(request.period.end);
+    let period = TimeRange::new(
+        request.clock.to_cameras(request.period.start),
+        request.clock.to_cameras(request.period.end),
+    );
     // What one recording lacks, another may have.
-    for recording in request.card.parts(&period).take(RECORDINGS_MAX) {
+    for recording in request.card.parts(period).take(RECORDINGS_MAX) {
         let mut start = period.start;
         for _ in 0..2 {
             let mut part = Replayed::default();
-            let result = play_unless_hole(request, &recording, &(start..period.end), &mut part).await;
+            let result =
+                play_unless_hole(request, &recording, TimeRange::new(start, period.end), &mut part).await;
             let is_needed = |time| request.needed.is_empty() || request.needed.contains(time);
-            let is_useful = part.is_cut_short || part.pictures.iter().any(|picture| is_needed(&picture.time));
+            let is_useful = part.is_cut_short || part.pictures.iter().any(|picture| is_needed(picture.time));
             let last = part.pictures.iter().map(|picture| picture.time).max();
             if is_useful || replayed.pictures.is_empty() {
                 *replayed = part;
@@ -65,7 +69,7 @@ pub(super) async fn fetch(request: &Request<'_>, replayed: &mut Replayed) -> Res
 async fn play_unless_hole(
     request: &Request<'_>,
     recording: &Card,
-    period: &Period,
+    period: TimeRange,
     replayed: &mut Replayed,
 ) -> Result<(), CardError> {
     match play(request, recording, period, replayed).await {
@@ -86,13 +90,13 @@ async fn check_that_it_plays(client: &CardClient, recording: &Card) -> Result<()
     let held = recording.held().unwrap_or_default();
     match first_picture(client, recording, held.clone()).await {
         Err(error) if error.kind == CardErrorKind::NoPicture => {
-            first_picture(client, recording, held.end - NEWEST..held.end).await
+            first_picture(client, recording, TimeRange::new(held.end - NEWEST, held.end)).await
         }
         other => other,
     }
 }
 
-async fn first_picture(client: &CardClient, recording: &Card, period: Period) -> Result<(), CardError> {
+async fn first_picture(client: &CardClient, recording: &Card, period: TimeRange) -> Result<(), CardError> {
     let mut replay = client.replay(recording, period).await?;
     let first = async {
         while let Some(item) = replay.next().await? {
@@ -114,7 +118,7 @@ async fn first_picture(client: &CardClient, recording: &Card, period: Period) ->
 async fn play(
     request: &Request<'_>,
     recording: &Card,
-    period: &Period,
+    period: TimeRange,
     replayed: &mut Replayed,
 ) -> Result<(), CardError> {
     let mut replay = request.client.replay(recording, period.clone()).await?;

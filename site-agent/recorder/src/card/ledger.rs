@@ -13,11 +13,11 @@ use timeline::coverage::{GapCause, Viewpoint};
 use timeline::runs::SiteRunIndex;
 use timeline::{TimelineContext, overview};
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginKind, SegmentNumber, StreamId, UnixMicros, clock, proto};
+use wire::{LedgerId, OriginKind, SegmentNumber, StreamId, TimeRange, UnixMicros, clock, proto};
 
 use super::context::{CardContext, CardRole};
 use super::place::{Landmark, Placement, Replayed, Run};
-use super::plan::{self, Meaning, Period};
+use super::plan::{self, Meaning};
 use crate::settings::Schedule;
 
 /// Pictures so far around a piece are compared with the card's.
@@ -30,7 +30,7 @@ type Result<T> = std::result::Result<T, ArchiveError>;
 /// The oldest gap that the card may still fill.
 pub(super) struct Survey {
     /// With the end of the whole gap, parts that were given up included.
-    pub(super) open: Option<(Period, UnixMicros)>,
+    pub(super) open: Option<(TimeRange, UnixMicros)>,
     /// Nothing before this has to be looked at again.
     pub(super) done_until: UnixMicros,
 }
@@ -52,7 +52,7 @@ impl CardLedger {
     }
 
     /// What a standby has in a smaller stream isn't missed: the line had no room for more.
-    fn spans(&self, period: &Period) -> Result<Vec<(Period, Meaning)>> {
+    fn spans(&self, period: TimeRange) -> Result<Vec<(TimeRange, Meaning)>> {
         let mut spans = self.spans_of(&self.stream, period)?;
         for other in self.context.substitutes(&self.stream) {
             spans = plan::with_substitute(&spans, &self.spans_of(&other, period)?);
@@ -60,7 +60,7 @@ impl CardLedger {
         Ok(spans)
     }
 
-    fn spans_of(&self, stream: &StreamId, period: &Period) -> Result<Vec<(Period, Meaning)>> {
+    fn spans_of(&self, stream: &StreamId, period: TimeRange) -> Result<Vec<(TimeRange, Meaning)>> {
         let (CardContext { archive, site, role, .. }, now) = (&*self.context, clock::wall());
         let (tails, viewpoint): (Box<dyn UnfinishedSegments>, _) = match role {
             CardRole::Site => (Box::new(NoUnfinishedSegments), Viewpoint::Recorder),
@@ -70,24 +70,27 @@ impl CardLedger {
             ),
         };
         let context = TimelineContext { viewpoint, configured: true, now, ..TimelineContext::default() };
-        let (runs, range) = (SiteRunIndex::of(archive, site), (period.start.min(now), period.end.min(now)));
+        let runs = SiteRunIndex::of(archive, site);
+        let range = TimeRange::new(period.start.min(now), period.end.min(now));
         let spans = overview(&runs, &*tails, (site, stream), range, context)?.spans;
         let is_standby = self.context.is_standby();
         Ok(spans
             .iter()
-            .map(|span| (span.start..span.end, Meaning::of(span.state, span.cause, is_standby)))
+            .map(|span| {
+                (TimeRange::new(span.start, span.end), Meaning::of(span.state, span.cause, is_standby))
+            })
             .collect())
     }
 
     /// The end of the last deleted time that a replay for a piece with this start may reach.
     pub(super) fn deleted_until(&self, start: UnixMicros) -> Result<Option<UnixMicros>> {
-        let spans = self.spans(&(start - LEAD_MAX..start))?;
+        let spans = self.spans(TimeRange::new(start - LEAD_MAX, start))?;
         Ok(spans.iter().rfind(|(_, meaning)| *meaning == Meaning::Deleted).map(|(span, _)| span.end))
     }
 
-    pub(super) fn survey(&self, within: &Period, schedule: Option<&Schedule>) -> Result<Survey> {
-        let gaps = plan::gaps(&self.spans(&(within.start..UnixMicros::MAX))?, within);
-        for gap in &gaps.missed {
+    pub(super) fn survey(&self, within: TimeRange, schedule: Option<&Schedule>) -> Result<Survey> {
+        let gaps = plan::gaps(&self.spans(TimeRange::new(within.start, UnixMicros::MAX))?, within);
+        for gap in gaps.missed {
             let pauses = schedule.into_iter().flat_map(|schedule| schedule.pauses(gap));
             if let Some(open) = plan::first_open(gap, pauses.chain(self.given_up(gap)?).collect()) {
                 return Ok(Survey { done_until: open.start, open: Some((open, gap.end)) });
@@ -97,36 +100,36 @@ impl CardLedger {
     }
 
     /// What a standby has given up doesn't count at the site, which has a better way to the camera.
-    fn given_up(&self, gap: &Period) -> Result<Vec<Period>> {
+    fn given_up(&self, gap: TimeRange) -> Result<Vec<TimeRange>> {
         let is_own = |ledger| self.context.archive.ledger(ledger).is_some_and(|record| !record.restored);
         let entries = self.entries(gap)?;
         let gaps =
             entries.iter().filter(|one| is_from_card(one) && matches!(one.entry.kind(), Some(Kind::Gap(_))));
-        Ok(gaps.filter(|one| is_own(&one.ledger)).map(|one| one.start..one.end).collect())
+        Ok(gaps.filter(|one| is_own(&one.ledger)).map(StoredEntry::time).collect())
     }
 
-    fn entries(&self, period: &Period) -> Result<Vec<StoredEntry>> {
-        self.context.archive.query(&self.context.site, &self.stream, period.start, period.end)
+    fn entries(&self, period: TimeRange) -> Result<Vec<StoredEntry>> {
+        self.context.archive.query(&self.context.site, &self.stream, period)
     }
 
     /// Whether footage from the card ends at this time.
     pub(super) fn has_footage_until(&self, at: UnixMicros) -> Result<bool> {
-        let before = self.entries(&(at - Duration::from_micros(1)..at))?;
+        let before = self.entries(TimeRange::new(at - Duration::from_micros(1), at))?;
         Ok(before.iter().any(|one| is_from_card(one) && one.entry.segment().is_some() && one.end == at))
     }
 
     /// The first picture of each fragment around a piece: only its time is stored. What can't be read is left out.
-    pub(super) fn landmarks(&self, piece: &Period) -> Result<Vec<Landmark>> {
-        let around = piece.start - LANDMARKS_WITHIN..piece.end + LANDMARKS_WITHIN;
+    pub(super) fn landmarks(&self, piece: TimeRange) -> Result<Vec<Landmark>> {
+        let around = TimeRange::new(piece.start - LANDMARKS_WITHIN, piece.end + LANDMARKS_WITHIN);
         let mut landmarks = Vec::new();
-        for stored in self.entries(&around)?.iter().filter(|stored| stored.held) {
+        for stored in self.entries(around)?.iter().filter(|stored| stored.present) {
             let Some(segment) = stored.entry.segment() else { continue };
             let Ok(reader) = self.context.archive.reader(&stored.ledger, segment) else { continue };
             let Some(header) = reader.part(0).ok().and_then(|bytes| Header::parse(&bytes).ok()) else {
                 continue;
             };
             let landmark = |(part, fragment): (u32, &proto::Fragment)| {
-                let time = Some(UnixMicros(fragment.start_us)).filter(|time| around.contains(time))?;
+                let time = Some(UnixMicros(fragment.start_us)).filter(|time| around.contains(*time))?;
                 let parsed = parse_fragment(&reader.part(part).ok()?).ok()?;
                 let hash = picture_hash(header.video.codec, &parsed.video.first()?.data);
                 Some(Landmark { hash, time, time_error: Duration::from_micros(segment.time_error_us.into()) })
@@ -156,7 +159,7 @@ impl CardLedger {
     }
 
     /// Enters why the card can't fill this time, which is then not fetched again.
-    pub(super) fn give_up(&mut self, period: &Period, detail: String) -> Result<()> {
+    pub(super) fn give_up(&mut self, period: TimeRange, detail: String) -> Result<()> {
         let (start_us, end_us) = (period.start.0, period.end.0);
         let kind = Kind::Gap(proto::Gap { start_us, end_us, cause: GapCause::CameraDown.into(), detail });
         let ledger = self.opened()?.0.clone();

@@ -11,9 +11,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use media::read::picture_hash;
 use media::{AudioTrack, VideoFrame, VideoTrack};
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
-use super::plan::Period;
 use crate::settings::Schedule;
 
 /// The most that a live frame is assumed to arrive after the camera has stamped it.
@@ -74,7 +73,7 @@ pub(super) struct Landmark {
 
 /// What is known about the piece of a gap before it is replayed.
 pub(super) struct Piece {
-    pub(super) period: Period,
+    pub(super) period: TimeRange,
     /// How wrong the comparison of clocks may be for this period.
     pub(super) clock_error: Duration,
     /// The card's own footage ends where this begins.
@@ -92,15 +91,15 @@ impl Piece {
     }
 
     /// What has to be replayed, so that both edges are included wherever they turn out to be.
-    pub(super) fn with_margins(&self) -> Period {
+    pub(super) fn with_margins(&self) -> TimeRange {
         let margin = self.clock_error + TOLERANCE + OVERLAP + LATENCY;
-        self.period.start - margin..self.period.end + margin
+        TimeRange::new(self.period.start - margin, self.period.end + margin)
     }
 
     /// What belongs to it wherever its edges turn out to be.
-    pub(super) fn inner(&self) -> Period {
+    pub(super) fn inner(&self) -> TimeRange {
         let margin = self.clock_error + LATENCY;
-        self.period.start + margin..self.period.end - margin
+        TimeRange::new(self.period.start + margin, self.period.end - margin)
     }
 }
 
@@ -212,7 +211,7 @@ fn trim(
     whole: Range<usize>,
     overlap: Duration,
 ) -> Option<Run> {
-    let Period { start, end } = piece.period;
+    let TimeRange { start, end } = piece.period;
     let is_allowed = |at: usize| piece.deleted_until.is_none_or(|until| times[at] >= until);
     let keys = || whole.clone().filter(|at| pictures[*at].frame.key && is_allowed(*at));
     let from = if piece.continues { start } else { start - overlap };

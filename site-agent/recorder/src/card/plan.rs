@@ -1,12 +1,9 @@
 //! Decides which time is fetched from a card. Pure.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use timeline::coverage::{CoverageState, GapCause};
-use wire::UnixMicros;
-
-pub(super) type Period = Range<UnixMicros>;
+use wire::{TimeRange, UnixMicros};
 
 /// So much is fetched in one session.
 const PIECE: Duration = Duration::from_secs(60);
@@ -19,7 +16,7 @@ const GAP_MIN: Duration = Duration::from_millis(15);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scope {
     /// Gaps are cut to this.
-    pub within: Range<UnixMicros>,
+    pub within: TimeRange,
     /// A gap that ended later waits: the card may not have written it yet, and others may still deliver it.
     pub ended_by: UnixMicros,
 }
@@ -59,20 +56,18 @@ impl Meaning {
 
 /// Gives the missed times of `spans` the meaning that they have in another stream. Both lists are consecutive.
 pub(super) fn with_substitute(
-    spans: &[(Period, Meaning)],
-    other: &[(Period, Meaning)],
-) -> Vec<(Period, Meaning)> {
+    spans: &[(TimeRange, Meaning)],
+    other: &[(TimeRange, Meaning)],
+) -> Vec<(TimeRange, Meaning)> {
     let mut merged = Vec::new();
     for (span, meaning) in spans {
         if *meaning != Meaning::Missed {
-            merged.push((span.clone(), *meaning));
+            merged.push((*span, *meaning));
             continue;
         }
         let later = &other[other.partition_point(|(part, _)| part.end <= span.start)..];
         let within = later.iter().take_while(|(part, _)| part.start < span.end);
-        merged.extend(
-            within.map(|(part, meaning)| (part.start.max(span.start)..part.end.min(span.end), *meaning)),
-        );
+        merged.extend(within.map(|(part, meaning)| (part.cut_to(*span), *meaning)));
     }
     merged
 }
@@ -81,37 +76,37 @@ pub(super) fn with_substitute(
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Gaps {
     /// The oldest first, since the card overwrites that first. Recording has resumed after each.
-    pub(super) missed: Vec<Period>,
+    pub(super) missed: Vec<TimeRange>,
     /// The end of the last recording.
     pub(super) recorded_until: Option<UnixMicros>,
 }
 
 /// `spans` are consecutive.
-pub(super) fn gaps(spans: &[(Period, Meaning)], within: &Period) -> Gaps {
+pub(super) fn gaps(spans: &[(TimeRange, Meaning)], within: TimeRange) -> Gaps {
     let last = |wanted| spans.iter().rev().find(|(_, meaning)| *meaning == wanted).map(|(span, _)| span.end);
     let recorded_until = last(Meaning::Recorded);
     let from = last(Meaning::Deleted).map_or(within.start, |deleted| deleted.max(within.start));
     let until = recorded_until.unwrap_or(UnixMicros::MIN).min(within.end);
-    let mut missed: Vec<Period> = Vec::new();
+    let mut missed: Vec<TimeRange> = Vec::new();
     for (span, _) in spans.iter().filter(|(_, meaning)| *meaning == Meaning::Missed) {
         let (start, end) = (span.start.max(from), span.end.min(until));
         match missed.last_mut() {
             _ if start >= end => {}
             Some(before) if before.end == start => before.end = end,
-            _ => missed.push(start..end),
+            _ => missed.push(TimeRange::new(start, end)),
         }
     }
     Gaps { missed, recorded_until }
 }
 
 /// The first part of a gap for which the card hasn't been given up.
-pub(super) fn first_open(gap: &Period, mut given_up: Vec<Period>) -> Option<Period> {
+pub(super) fn first_open(gap: TimeRange, mut given_up: Vec<TimeRange>) -> Option<TimeRange> {
     given_up.sort_by_key(|period| period.start);
     let mut start = gap.start;
-    for closed in given_up.into_iter().chain(std::iter::once(gap.end..gap.end)) {
+    for closed in given_up.into_iter().chain(std::iter::once(TimeRange::new(gap.end, gap.end))) {
         let end = closed.start.min(gap.end);
         if end.since(start) >= GAP_MIN {
-            return Some(start..end);
+            return Some(TimeRange::new(start, end));
         }
         start = start.max(closed.end);
     }
@@ -119,25 +114,27 @@ pub(super) fn first_open(gap: &Period, mut given_up: Vec<Period>) -> Option<Peri
 }
 
 /// The beginning of a gap, for one session. A short rest isn't worth a session of its own.
-pub(super) fn piece(gap: &Period, empty_pieces: u32) -> Period {
+pub(super) fn piece(gap: TimeRange, empty_pieces: u32) -> TimeRange {
     let length = PIECE * (1 << empty_pieces.min(DOUBLINGS_MAX));
-    let is_short = gap.end.since(gap.start) <= length + PIECE / 4;
-    gap.start..if is_short { gap.end } else { gap.start + length }
+    let is_short = gap.duration() <= length + PIECE / 4;
+    TimeRange::new(gap.start, if is_short { gap.end } else { gap.start + length })
 }
 
 #[cfg(test)]
 mod tests {
+    use std::ops::Range;
+
     use super::Meaning::{Deleted, Missed, Other, Recorded};
     use super::*;
 
-    fn s(seconds: Range<i64>) -> Period {
-        UnixMicros(seconds.start * 1_000_000)..UnixMicros(seconds.end * 1_000_000)
+    fn s(seconds: Range<i64>) -> TimeRange {
+        TimeRange::from_micros(seconds.start * 1_000_000, seconds.end * 1_000_000)
     }
 
     /// Each span lasts ten seconds.
-    fn missed(meanings: &[Meaning], within: Range<i64>) -> Vec<Period> {
+    fn missed(meanings: &[Meaning], within: Range<i64>) -> Vec<TimeRange> {
         let spans: Vec<_> = (0..).zip(meanings).map(|(n, one)| (s(n * 10..n * 10 + 10), *one)).collect();
-        gaps(&spans, &s(within)).missed
+        gaps(&spans, s(within)).missed
     }
 
     #[test]
@@ -172,8 +169,7 @@ mod tests {
 
     #[test]
     fn what_was_given_up_is_left_out() {
-        let open =
-            |given_up: &[Range<i64>]| first_open(&s(10..50), given_up.iter().cloned().map(s).collect());
+        let open = |given_up: &[Range<i64>]| first_open(s(10..50), given_up.iter().cloned().map(s).collect());
         assert_eq!(open(&[]), Some(s(10..50)));
         assert_eq!(open(&[40..45, 0..20, 15..30]), Some(s(30..40)));
         assert_eq!(open(&[10..30, 30..60]), None);
@@ -182,21 +178,21 @@ mod tests {
 
     #[test]
     fn a_long_gap_is_fetched_in_pieces() {
-        assert_eq!((piece(&s(0..70), 0), piece(&s(0..7_000), 0)), (s(0..70), s(0..60)));
+        assert_eq!((piece(s(0..70), 0), piece(s(0..7_000), 0)), (s(0..70), s(0..60)));
     }
 
     #[test]
     fn pieces_grow_within_a_hole_of_the_card() {
         assert_eq!(
-            [1, 6, u32::MAX].map(|empty| piece(&s(0..7_000), empty)),
+            [1, 6, u32::MAX].map(|empty| piece(s(0..7_000), empty)),
             [s(0..120), s(0..3_840), s(0..3_840)]
         );
-        assert_eq!(piece(&s(0..100), 3), s(0..100));
+        assert_eq!(piece(s(0..100), 3), s(0..100));
     }
 
     #[test]
     fn only_what_no_stream_has_is_missed() {
-        let period = |from, to| UnixMicros(from)..UnixMicros(to);
+        let period = TimeRange::from_micros;
         let main = [(period(0, 10), Recorded), (period(10, 90), Missed)];
         let sub = [
             (period(0, 12), Missed),
@@ -205,7 +201,7 @@ mod tests {
             (period(60, 90), Recorded),
         ];
         assert_eq!(
-            gaps(&with_substitute(&main, &sub), &period(0, 90)).missed,
+            gaps(&with_substitute(&main, &sub), period(0, 90)).missed,
             [period(10, 12), period(50, 60)]
         );
     }

@@ -1,12 +1,11 @@
 //! The hours in which a camera is recorded, by the time of its site.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use input::hours::{Hours, WrittenHours};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use wire::{UnixMicros, clock};
+use wire::{TimeRange, UnixMicros, clock};
 
 const MINUTE_US: i64 = 60_000_000;
 /// Recording ends this much early, so that no frame is on its way when the hours do.
@@ -61,14 +60,14 @@ impl Schedule {
     }
 
     /// The whole minutes outside the hours that overlap with a period.
-    pub(crate) fn pauses(&self, period: &Range<UnixMicros>) -> Vec<Range<UnixMicros>> {
-        let mut pauses: Vec<Range<UnixMicros>> = Vec::new();
+    pub(crate) fn pauses(&self, period: TimeRange) -> Vec<TimeRange> {
+        let mut pauses: Vec<TimeRange> = Vec::new();
         for minute in period.start.0.div_euclid(MINUTE_US)..=period.end.0.div_euclid(MINUTE_US) {
             let (start, end) = (UnixMicros(minute * MINUTE_US), UnixMicros((minute + 1) * MINUTE_US));
             match pauses.last_mut() {
                 _ if self.contains(start) => {}
                 Some(last) if last.end == start => last.end = end,
-                _ => pauses.push(start..end),
+                _ => pauses.push(TimeRange::new(start, end)),
             }
         }
         pauses
@@ -101,13 +100,16 @@ mod tests {
         let at =
             |text: &str| UnixMicros(format!("2026-{text}Z").parse::<Timestamp>().unwrap().as_microsecond());
         assert_eq!(
-            [at("03-29T00:00")..at("03-29T12:00"), at("10-25T00:00")..at("10-25T12:00")]
-                .map(|day| schedule.pauses(&day))
-                .concat(),
             [
-                at("03-29T01:00")..at("03-29T02:00"),
-                at("10-25T00:30")..at("10-25T01:00"),
-                at("10-25T01:30")..at("10-25T03:00")
+                TimeRange::new(at("03-29T00:00"), at("03-29T12:00")),
+                TimeRange::new(at("10-25T00:00"), at("10-25T12:00"))
+            ]
+            .map(|day| schedule.pauses(day))
+            .concat(),
+            [
+                TimeRange::new(at("03-29T01:00"), at("03-29T02:00")),
+                TimeRange::new(at("10-25T00:30"), at("10-25T01:00")),
+                TimeRange::new(at("10-25T01:30"), at("10-25T03:00"))
             ]
         );
     }

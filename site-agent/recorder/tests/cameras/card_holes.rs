@@ -12,7 +12,7 @@ use recorder::card::{CardContext, CardFiller, CardRole, Scope};
 use recorder::recording::virtual_server::{VirtualServer, VirtualServerContext};
 use recorder::settings::Camera;
 use wire::proto::entry::Kind;
-use wire::{SiteId, UnixMicros, clock};
+use wire::{SiteId, TimeRange, UnixMicros, clock};
 
 use crate::cards::camera;
 use crate::common::camera::CameraServer;
@@ -32,7 +32,8 @@ async fn fill(kind: &str, gap_s: Range<u64>) -> Outcome {
     let cameras = CameraServer::start(&[&spec]);
     let camera = Camera { audio: false, ..camera(&cameras, "right") };
     let first = CardClient::of(&camera).unwrap().search().await.unwrap().unwrap().held().unwrap().start;
-    let gap = first + Duration::from_secs(gap_s.start)..first + Duration::from_secs(gap_s.end);
+    let gap =
+        TimeRange::new(first + Duration::from_secs(gap_s.start), first + Duration::from_secs(gap_s.end));
 
     let (site, dir) = (SiteId::new("shop-1").unwrap(), tempfile::tempdir().unwrap());
     let (archive, stream) = (Archive::open(dir.path()).unwrap(), &camera.streams[0]);
@@ -49,7 +50,7 @@ async fn fill(kind: &str, gap_s: Range<u64>) -> Outcome {
     let role = CardRole::Standby(context.live.clone());
     let mut server = VirtualServer::standby(context);
     server.start_stream(&camera, stream, None).await.unwrap();
-    let scope = Scope { within: gap.clone(), ended_by: UnixMicros::MAX };
+    let scope = Scope { within: gap, ended_by: UnixMicros::MAX };
     let mut filler = CardFiller::new(CardContext {
         site: site.clone(),
         archive: archive.clone(),
@@ -63,7 +64,7 @@ async fn fill(kind: &str, gap_s: Range<u64>) -> Outcome {
 
     let deadline = clock::now() + PATIENCE;
     let outcome = loop {
-        let mut entries = archive.query(&site, &stream.id, gap.start, gap.end).unwrap();
+        let mut entries = archive.query(&site, &stream.id, gap).unwrap();
         entries.retain(|one| matches!(one.entry.kind(), Some(Kind::Segment(_) | Kind::Gap(_))));
         entries.sort_by_key(|one| one.start);
         let reached = entries.iter().fold(gap.start, |reached, one| {

@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::net::TcpStream;
 use wire::gateway::UrlPathHash;
 use wire::proto::TunnelKind;
-use wire::{SiteId, StreamId, UnixMicros, clock};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros, clock};
 
 use crate::common::camera::{CameraServer, sha256, slices_sha256};
 use crate::watch::{SOON, Watch, with_password};
@@ -61,11 +60,11 @@ async fn await_frames(server: &CameraServer, count: usize) {
 }
 
 /// The card, once it has 4.5 s, and the 2 s that begin in the middle of its second group of pictures.
-async fn filled(server: &CameraServer, client: &CardClient) -> (Card, Range<UnixMicros>) {
+async fn filled(server: &CameraServer, client: &CardClient) -> (Card, TimeRange) {
     await_frames(server, 113).await;
     let card = client.search().await.unwrap().expect("a card");
     let start = card.held().expect("pictures").start + Duration::from_millis(1500);
-    (card, start..start + 2 * SECOND)
+    (card, TimeRange::new(start, start + 2 * SECOND))
 }
 
 #[derive(Debug, Default)]
@@ -74,12 +73,7 @@ struct Played {
     sounds: Vec<(String, UnixMicros)>,
 }
 
-async fn play(
-    client: &CardClient,
-    card: &Card,
-    period: Range<UnixMicros>,
-    h265: bool,
-) -> Result<Played, CardError> {
+async fn play(client: &CardClient, card: &Card, period: TimeRange, h265: bool) -> Result<Played, CardError> {
     let (mut replay, mut played, mut has_track) =
         (client.replay(card, period).await?, Played::default(), false);
     while let Some(item) = replay.next().await? {
@@ -100,12 +94,7 @@ async fn play(
 }
 
 /// The frames are consecutive ones of the camera's log, as far apart as there, and cover the period.
-fn assert_logged(
-    server: &CameraServer,
-    kind: &str,
-    frames: &[(String, UnixMicros)],
-    period: &Range<UnixMicros>,
-) {
+fn assert_logged(server: &CameraServer, kind: &str, frames: &[(String, UnixMicros)], period: TimeRange) {
     let log = server.log("cam", kind, 0);
     let log = &log[log.iter().position(|logged| logged.sha256 == frames[0].0).expect("a logged frame")..];
     for ((hash, time), logged) in frames.iter().zip(log) {
@@ -136,21 +125,29 @@ async fn a_period_is_replayed_with_the_frames_and_times_that_went_out_live() {
     let (card, period) = filled(&server, &client).await;
     assert!(card.is_recording());
     let played = play(&client, &card, period.clone(), false).await.unwrap();
-    assert_logged(&server, "video", &played.pictures, &period);
-    assert_logged(&server, "audio", &played.sounds, &period);
+    assert_logged(&server, "video", &played.pictures, period);
+    assert_logged(&server, "audio", &played.sounds, period);
 
     // Beyond its ends, a card gives what it has.
     let held = card.held().unwrap();
-    let all = play(&client, &card, held.start - 30 * SECOND..held.end + 30 * SECOND, false).await.unwrap();
+    let all = play(&client, &card, TimeRange::new(held.start - 30 * SECOND, held.end + 30 * SECOND), false)
+        .await
+        .unwrap();
     assert_logged(
         &server,
         "video",
         &all.pictures,
-        &(held.start + SECOND..all.pictures.last().unwrap().1 + Duration::from_micros(1)),
+        TimeRange::new(held.start + SECOND, all.pictures.last().unwrap().1 + Duration::from_micros(1)),
     );
     assert!(all.pictures.len() >= 113);
     for start in [held.start - 60 * SECOND, held.end + 60 * SECOND] {
-        assert!(play(&client, &card, start..start + SECOND, false).await.unwrap().pictures.is_empty());
+        assert!(
+            play(&client, &card, TimeRange::new(start, start + SECOND), false)
+                .await
+                .unwrap()
+                .pictures
+                .is_empty()
+        );
     }
 
     let mut live = Watch::start(CameraSessionOptions::of(&camera, &camera.streams[0]), 4096);
@@ -175,7 +172,7 @@ async fn a_channel_of_a_recorder_gets_its_own_recording_within_tls() {
         &server,
         "video",
         &play(&client, &card, period.clone(), true).await.unwrap().pictures,
-        &period,
+        period,
     );
     assert_eq!(camera.onvif.unwrap().card_endpoint().unwrap().replay.scheme(), "rtsps");
 }
@@ -320,7 +317,7 @@ async fn a_gateway_s_filters_pass_what_the_client_sends() {
         &server,
         "video",
         &play(&client, &card, period.clone(), false).await.unwrap().pictures,
-        &period,
+        period,
     );
 }
 

@@ -1,5 +1,5 @@
 use proptest::prelude::*;
-use wire::OriginId;
+use wire::{OriginId, TimeRange};
 
 use super::*;
 
@@ -19,8 +19,7 @@ fn segment(camera_index: u8, run: u8, seq: u64, ago_s: u64, bytes: u64, acked: b
         seq: Seq(seq),
         from: Seq(seq),
         camera: camera(camera_index),
-        start: end - Duration::from_secs(10),
-        end,
+        time: TimeRange::new(end - Duration::from_secs(10), end),
         other_time: None,
         bytes,
         acked,
@@ -73,7 +72,7 @@ fn measured(
     let mut state =
         RetentionInputs { now: trusted_now().filter(|_| clock_good), ..state(segments, free_bytes) };
     for one in segments {
-        if rules.keeps(state.now, &one.camera, one.start, one.end) {
+        if rules.keeps(state.now, &one.camera, one.time) {
             let kept = state.kept.entry(one.camera.clone()).or_insert(Some(0));
             *kept = kept.map(|bytes| bytes + one.bytes);
         }
@@ -212,8 +211,7 @@ fn any_rules() -> impl Strategy<Value = DeletionRules> {
         Hold {
             site: camera(index).site,
             cameras,
-            from: to - Duration::from_secs(length),
-            to,
+            time: TimeRange::new(to - Duration::from_secs(length), to),
             until,
             reason: String::new(),
         }
@@ -270,7 +268,7 @@ proptest! {
     fn held_footage_is_never_deleted(segments in segments(), rules in any_rules(), free in 0u64..500) {
         let (plans, ..) = run(&rules, measured(&segments, &rules, free, true), segments, 5);
         for (one, _) in plans.iter().flat_map(|plan| &plan.free) {
-            prop_assert!(!rules.keeps(trusted_now(), &one.camera, one.start, one.end));
+            prop_assert!(!rules.keeps(trusted_now(), &one.camera, one.time));
         }
     }
 
@@ -279,7 +277,7 @@ proptest! {
     fn holds_do_not_expire_while_the_clock_is_untrusted(segments in segments(), rules in any_rules(), free in 0u64..500) {
         let (plans, ..) = run(&rules, measured(&segments, &rules, free, false), segments, 5);
         for (one, _) in plans.iter().flat_map(|plan| &plan.free) {
-            prop_assert!(!rules.keeps(None, &one.camera, one.start, one.end));
+            prop_assert!(!rules.keeps(None, &one.camera, one.time));
         }
     }
 
@@ -288,7 +286,7 @@ proptest! {
     fn a_hold_does_not_change_which_other_footage_is_deleted(segments in segments(), rules in any_rules()) {
         let rules = DeletionRules { marks: None, ..rules };
         let (_, _, left) = run(&rules, measured(&segments, &rules, 0, true), segments.clone(), 5);
-        let keeps = |one: &&Segment| rules.keeps(trusted_now(), &one.camera, one.start, one.end);
+        let keeps = |one: &&Segment| rules.keeps(trusted_now(), &one.camera, one.time);
         let others: Vec<_> = segments.iter().filter(|one| !keeps(one)).cloned().collect();
         let (_, _, alone) = run(&DeletionRules { holds: Vec::new(), ..rules.clone() }, state(&others, 0), others, 5);
         let left: Vec<_> = left.iter().filter(|one| !keeps(one)).cloned().collect();
@@ -302,10 +300,10 @@ proptest! {
         let begin = measured(&segments, &rules, free, good);
         let now = begin.now;
         let (plans, end, left) = run(&rules, begin, segments, most);
-        let may = |one: &&Segment| !rules.keeps(now, &one.camera, one.start, one.end);
+        let may = |one: &&Segment| !rules.keeps(now, &one.camera, one.time);
         let may_for_room = |one: &&Segment| may(one) && (rules.unacked == UnackedPolicy::Free || rules.is_safe(one));
         for one in left.iter().filter(may) {
-            let old = rules.of(&one.camera).age_max.is_some_and(|age| one.end + age < NOW);
+            let old = rules.of(&one.camera).age_max.is_some_and(|age| one.time.end + age < NOW);
             prop_assert!(!old || !good, "{one:?} is too old");
         }
         for (camera, on_disk) in &end.on_disk {
@@ -335,7 +333,7 @@ proptest! {
             for (one, why) in &done.free {
                 let policy = rules.of(&one.camera);
                 match why {
-                    DeletionReason::Age => prop_assert!(good && policy.age_max.is_some_and(|age| one.end + age < NOW)),
+                    DeletionReason::Age => prop_assert!(good && policy.age_max.is_some_and(|age| one.time.end + age < NOW)),
                     DeletionReason::CameraLimit => prop_assert!(policy.bytes_max.is_some_and(|most| state.on_disk[&one.camera] > most)),
                     DeletionReason::DiskFull => {
                         let marks = rules.marks.unwrap();
@@ -349,7 +347,7 @@ proptest! {
                             DeletionReason::DiskFull => other.disk == one.disk,
                             _ => other.camera == one.camera,
                         };
-                        of_camera && !rules.keeps(now, &other.camera, other.start, other.end)
+                        of_camera && !rules.keeps(now, &other.camera, other.time)
                     });
                     for other in rivals {
                         prop_assert!(rules.is_safe(one) || !rules.is_safe(other), "{other:?} is safer than {one:?}");

@@ -31,7 +31,7 @@ fn a_pruned_range_from_a_peer_is_checked_and_never_touches_footage_that_is_here(
         submit(site(), good.clone()).unwrap();
     }
     let record = vault.ledger(&ledger(1)).unwrap();
-    assert_eq!((record.held(), record.gone(), record.head()), ((0..2).into(), (2..3).into(), good.head));
+    assert_eq!((record.present(), record.gone(), record.head()), ((0..2).into(), (2..3).into(), good.head));
     assert_eq!(pruned(&vault), [(2, 3)]);
 
     let again = Entry::new(UnixMicros(1), segment(2, 20, 24));

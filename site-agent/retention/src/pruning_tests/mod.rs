@@ -9,7 +9,7 @@ use proptest::test_runner::RngSeed;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{Seq, proto};
+use wire::{Seq, TimeRange, proto};
 
 use super::plan::RetentionPolicy;
 use super::*;
@@ -30,10 +30,8 @@ const S: i64 = 1_000_000;
 const DAY_S: i64 = 24 * 3600;
 const NOW: UnixMicros = UnixMicros(2000 * DAY_S * S);
 
-type Period = (UnixMicros, UnixMicros);
-
-fn period(from_s: i64, to_s: i64) -> Period {
-    (UnixMicros(from_s * S), UnixMicros(to_s * S))
+fn period(from_s: i64, to_s: i64) -> TimeRange {
+    TimeRange::from_micros(from_s * S, to_s * S)
 }
 
 fn segment(number: u64, start_s: i64, end_s: i64) -> Kind {
@@ -54,8 +52,14 @@ fn at_once(holds: Vec<Hold>) -> DeletionRules {
     DeletionRules { pruning, holds, ..DeletionRules::default() }
 }
 
-fn hold((from, to): Period) -> Hold {
-    Hold { site: site(), cameras: BTreeSet::new(), from, to, until: UnixMicros::MAX, reason: String::new() }
+fn hold(range: TimeRange) -> Hold {
+    Hold {
+        site: site(),
+        cameras: BTreeSet::new(),
+        time: range,
+        until: UnixMicros::MAX,
+        reason: String::new(),
+    }
 }
 
 fn archive() -> (VaultArchive, tempfile::TempDir) {
@@ -90,15 +94,15 @@ fn context() -> TimelineContext {
     TimelineContext { now: NOW, ..TimelineContext::default() }
 }
 
-fn spans(archive: &Archive, range: Period) -> Vec<Span> {
+fn spans(archive: &Archive, range: TimeRange) -> Vec<Span> {
     timeline(archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context()).unwrap().spans
 }
 
-fn states(spans: &[SummarySpan]) -> Vec<(Period, CoverageState, Option<GapCause>)> {
-    spans.iter().map(|span| ((span.start, span.end), span.state, span.cause)).collect()
+fn states(spans: &[SummarySpan]) -> Vec<(TimeRange, CoverageState, Option<GapCause>)> {
+    spans.iter().map(|span| (TimeRange::new(span.start, span.end), span.state, span.cause)).collect()
 }
 
-fn overview_of(archive: &Archive, range: Period) -> Vec<(Period, CoverageState, Option<GapCause>)> {
+fn overview_of(archive: &Archive, range: TimeRange) -> Vec<(TimeRange, CoverageState, Option<GapCause>)> {
     let runs = SiteRunIndex::of(archive, &site());
     states(
         &overview(&runs, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context())
@@ -108,7 +112,7 @@ fn overview_of(archive: &Archive, range: Period) -> Vec<(Period, CoverageState, 
 }
 
 /// All that the proof of an export takes from the index.
-fn proofs(archive: &Archive, range: Period) -> Vec<(Entry, ChainHead)> {
+fn proofs(archive: &Archive, range: TimeRange) -> Vec<(Entry, ChainHead)> {
     let proof = |span: Span| match span.what {
         SpanKind::Recorded { ledger, seq: Some(seq), .. } => Some((
             archive.entry(&ledger, seq).unwrap().unwrap(),
@@ -148,7 +152,7 @@ fn feed(from: &Archive, to: &Archive, until: u64) {
 
 fn feed_footage(from: &Archive, to: &Archive) {
     for (ledger, theirs) in from.ledgers() {
-        for segment in from.stored_segments(&ledger, &theirs.held(), usize::MAX).unwrap() {
+        for segment in from.stored_segments(&ledger, &theirs.present(), usize::MAX).unwrap() {
             let file = to.incoming_path(&ledger, segment.number, 0).unwrap();
             fs::write(&file, []).unwrap();
             to.submit_blocking(ArchiveChange::Bytes { ledger: ledger.clone(), seq: segment.seq, file })
@@ -238,7 +242,7 @@ impl Twins {
             Step::Event => self.write(&event("camera.connected")),
             Step::Delete(which, cause) => {
                 for (of, record) in self.whole.ledgers() {
-                    let oldest = self.whole.stored_segments(&of, &record.held(), which.len()).unwrap();
+                    let oldest = self.whole.stored_segments(&of, &record.present(), which.len()).unwrap();
                     let chosen = oldest.iter().zip(&which).filter(|(_, is_chosen)| **is_chosen);
                     let seqs: RangeSet = chosen.map(|(one, _)| one.from.0..one.seq.0 + 1).collect();
                     let at = UnixMicros(start_s * S);
@@ -253,7 +257,7 @@ impl Twins {
             }
             Step::Acknowledge(count) => {
                 let seqs = RangeSet::from(record.next.saturating_sub(count)..record.next)
-                    .intersection(&record.held());
+                    .intersection(&record.present());
                 self.submit(|| ArchiveChange::Acked { ledger: own.clone(), seqs: seqs.clone(), all: false });
             }
             Step::NewRun(is_stopped) => {
@@ -273,7 +277,7 @@ impl Twins {
         }
     }
 
-    fn assert_same(&self, other: &Archive, range: Period) {
+    fn assert_same(&self, other: &Archive, range: TimeRange) {
         assert_eq!(spans(other, range), spans(&self.whole, range));
         assert_eq!(overview_of(other, range), states(&summary(&spans(&self.whole, range))));
         assert_eq!(proofs(other, range), proofs(&self.whole, range));
@@ -343,7 +347,9 @@ fn what_anybody_needs_stays_and_does_not_stop_the_pruning_behind_it() {
     record(&archive, &ledger(1), 11);
     archive.submit_blocking(ArchiveChange::Damaged { ledger: ledger(1), seq: Seq(3) }).unwrap();
     let (held, deleted) = (RangeSet::from(7..8), RangeSet::new());
-    archive.submit_blocking(VaultChange::AtOtherNode { ledger: ledger(1), node: 2, held, deleted }).unwrap();
+    archive
+        .submit_blocking(VaultChange::AtOtherNode { ledger: ledger(1), node: 2, present: held, deleted })
+        .unwrap();
     for seqs in [0..1, 2..3, 4..9, 10..12] {
         delete(&archive, seqs);
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use archive::{ArchiveReader, Result};
 use wire::session::site::OwedEntries;
-use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::rule::Period;
 
@@ -42,8 +42,8 @@ impl OwedFootage {
     pub(super) fn add(&mut self, of: StreamOf<'_>, period: Period) -> Result<bool> {
         let to = period.to + std::time::Duration::from_micros(1);
         let (mut previous, mut is_here) = (BTreeMap::<LedgerId, (u64, Seq)>::new(), false);
-        of.archive.query_in_chunks((of.site, of.stream), (period.from, to), |found| {
-            for one in found.iter().filter(|one| one.by_site && one.held) {
+        of.archive.query_in_chunks((of.site, of.stream), TimeRange::new(period.from, to), |found| {
+            for one in found.iter().filter(|one| one.by_site && one.present) {
                 let Some(segment) = one.entry.segment() else { continue };
                 let before = previous.insert(one.ledger.clone(), (segment.number, one.seq));
                 // With the entries between two segments, which keeps the number of ranges low.

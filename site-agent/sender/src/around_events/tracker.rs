@@ -8,7 +8,7 @@ use anyhow::Context;
 use api::events::EventRecord;
 use archive::{ArchiveReader, EventPosition, EventSearch};
 use service::state_file::StateFile;
-use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::owed::{OwedFootage, StreamOf};
 use super::rule::{EventRule, Period};
@@ -161,7 +161,7 @@ fn times_around_events(of: StreamOf<'_>, rule: &EventRule, now: UnixMicros) -> a
     let mut search = EventSearch {
         cameras: vec![of.stream.camera().to_owned()],
         kinds: rule.kinds.clone(),
-        ..EventSearch::within(searched.from, searched.to)
+        ..EventSearch::within(TimeRange::new(searched.from, searched.to))
     };
     let mut times = RangeSet::new();
     loop {

@@ -21,7 +21,9 @@ use api::status::{Backlog, LossReason, RestoreProgress, Storage, UnsentFootage, 
 use archive::{ArchiveReader, LedgerRecord, Result};
 use retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use wire::session::site::OwedEntries;
-use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, SiteId, StreamId, StreamPolicies, UnixMicros};
+use wire::{
+    LedgerId, OriginKind, RangeSet, ReplicationMode, SiteId, StreamId, StreamPolicies, TimeRange, UnixMicros,
+};
 
 use crate::received::ReceivedEntries;
 use crate::storage::{DAY_S, StorageUsage};
@@ -92,9 +94,11 @@ fn waiting(
         let blocks = unsent.blocks().filter(|block| block.end <= before);
         let dating = age.and_then(|_| Some(datings.of(ledger, &archive.ledger(ledger)?))).unwrap_or_default();
         let waiting = blocks.map(|block| {
-            let other_time = dating.other_time(block.first.0..block.last.0 + 1, (block.start, block.end));
-            let aged_from = other_time.map_or(block.end, |(_, end)| end.max(block.end));
-            let is_held = rules.is_some_and(|rules| rules.keeps(now, &camera, block.start, block.end));
+            let other_time =
+                dating.other_time(block.first.0..block.last.0 + 1, TimeRange::new(block.start, block.end));
+            let aged_from = other_time.map_or(block.end, |time| time.end.max(block.end));
+            let is_held =
+                rules.is_some_and(|rules| rules.keeps(now, &camera, TimeRange::new(block.start, block.end)));
             let segments = PendingSegments {
                 ledger: ledger.clone(),
                 seq: block.first,

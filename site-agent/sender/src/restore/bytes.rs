@@ -12,7 +12,7 @@ use timeline::coverage::SEAM_OVERLAP;
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use wire::proto::GapCause;
-use wire::{LedgerId, OriginKind, RangeSet, Seq, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, Seq, TimeRange, UnixMicros};
 
 use super::plan::{BACKLOG, OPEN_SEGMENT, RestoreDecision, RestoreInputs, decide};
 use crate::fetch::{self, FetchReason, FetchResponse, RateLimiter};
@@ -254,16 +254,16 @@ pub(crate) async fn decide_restore(
             other.origin.kind() == OriginKind::Recorder || placed.ledger.origin.kind() == OriginKind::Card
         };
         let camera = CameraKey::of(&site, &placed.ledger);
-        let around = archive.query(&site, &placed.ledger.stream, start, end)?;
+        let around = archive.query(&site, &placed.ledger.stream, TimeRange::new(start, end))?;
         Ok(RestoreInputs {
             now: wire::clock::wall(),
             start,
             end,
             bytes: placed.segment.bytes,
-            held: around
+            present: around
                 .iter()
-                .filter(|one| one.held && one.entry.segment().is_some() && replaces(&one.ledger))
-                .map(|one| (one.start, one.end))
+                .filter(|one| one.present && one.entry.segment().is_some() && replaces(&one.ledger))
+                .map(|one| one.time())
                 .collect(),
             keep: rules.of(&camera),
             camera_bytes: camera_bytes(&archive, &placed.ledger),

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use retention::plan::RetentionPolicy;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 /// A missing segment, and the state of the archive.
 #[derive(Clone, Debug)]
@@ -16,7 +16,7 @@ pub(super) struct RestoreInputs {
     pub(super) end: UnixMicros,
     pub(super) bytes: u64,
     /// Periods around the segment for which its stream has footage.
-    pub(super) held: Vec<(UnixMicros, UnixMicros)>,
+    pub(super) present: Vec<TimeRange>,
     /// The camera's retention policy.
     pub(super) keep: RetentionPolicy,
     /// Size of the camera's footage in the archive.
@@ -53,7 +53,7 @@ pub(super) fn decide(facts: &RestoreInputs) -> RestoreDecision {
     if !settled {
         return RestoreDecision::Later(OPEN_SEGMENT);
     }
-    if is_covered(facts.start, facts.end, &facts.held) {
+    if is_covered(facts.start, facts.end, &facts.present) {
         return RestoreDecision::Unwanted;
     }
     if facts.backlog {
@@ -69,15 +69,12 @@ pub(super) fn decide(facts: &RestoreInputs) -> RestoreDecision {
 }
 
 /// Whether the periods cover all of the segment.
-fn is_covered(start: UnixMicros, end: UnixMicros, held: &[(UnixMicros, UnixMicros)]) -> bool {
-    let mut held = held.to_vec();
-    held.sort_unstable();
-    let reached = held.into_iter().fold(
-        start,
-        |reached, (from, to)| {
-            if from <= reached { reached.max(to) } else { reached }
-        },
-    );
+fn is_covered(start: UnixMicros, end: UnixMicros, present: &[TimeRange]) -> bool {
+    let mut present = present.to_vec();
+    present.sort_unstable();
+    let reached = present
+        .into_iter()
+        .fold(start, |reached, time| if time.start <= reached { reached.max(time.end) } else { reached });
     reached >= end && reached > start
 }
 
@@ -91,8 +88,8 @@ mod tests {
         UnixMicros(1_750_000_000_000_000 + seconds * 1_000_000)
     }
 
-    fn spans(spans: &[(i64, i64)]) -> Vec<(UnixMicros, UnixMicros)> {
-        spans.iter().map(|(from, to)| (at(*from), at(*to))).collect()
+    fn spans(spans: &[(i64, i64)]) -> Vec<TimeRange> {
+        spans.iter().map(|(from, to)| TimeRange::new(at(*from), at(*to))).collect()
     }
 
     /// A segment of the last hour with 100 bytes, and enough free space.
@@ -102,7 +99,7 @@ mod tests {
             start: at(10),
             end: at(20),
             bytes: 100,
-            held: Vec::new(),
+            present: Vec::new(),
             keep: RetentionPolicy::default(),
             camera_bytes: 0,
             free: 1_000,
@@ -115,7 +112,7 @@ mod tests {
     #[test]
     fn only_footage_not_covered_locally_is_fetched() {
         assert_eq!(decide(&facts()), RestoreDecision::Fetch);
-        for (held, lacking) in [
+        for (present, lacking) in [
             (spans(&[(0, 30)]), false),
             (spans(&[(15, 25), (5, 15)]), false),
             (spans(&[(5, 15), (16, 25)]), true),
@@ -123,8 +120,8 @@ mod tests {
             (spans(&[(10, 19)]), true),
             (spans(&[(0, 10), (20, 30)]), true),
         ] {
-            let facts = RestoreInputs { held: held.clone(), ..facts() };
-            assert_eq!(decide(&facts) == RestoreDecision::Fetch, lacking, "{held:?}");
+            let facts = RestoreInputs { present: present.clone(), ..facts() };
+            assert_eq!(decide(&facts) == RestoreDecision::Fetch, lacking, "{present:?}");
         }
     }
 

@@ -2,7 +2,7 @@
 
 use api::fetches::FetchProgress;
 use futures::future::BoxFuture;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange};
 
 use crate::http::error::ApiError;
 
@@ -11,7 +11,7 @@ pub struct WantedFootage {
     pub by: String,
     pub site: SiteId,
     pub stream: StreamId,
-    pub range: (UnixMicros, UnixMicros),
+    pub range: TimeRange,
 }
 
 /// Neither checks rights or writes an audit record.

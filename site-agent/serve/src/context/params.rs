@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use utoipa::IntoParams;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::context::app::ApiState;
 use crate::http::error::{ApiError, ErrorKind};
@@ -63,7 +63,7 @@ impl TryFrom<String> for TimeParam {
 }
 
 impl Range {
-    pub fn check(&self, now: UnixMicros, max: Duration) -> Result<(UnixMicros, UnixMicros), ApiError> {
+    pub fn check(&self, now: UnixMicros, max: Duration) -> Result<TimeRange, ApiError> {
         let to = self.to.map_or(now, |to| to.0);
         let from = self.from.map_or(to - HOUR, |from| from.0);
         if from >= to {
@@ -73,7 +73,7 @@ impl Range {
             let hours = max.as_secs() / 3600;
             return Err(ApiError::invalid("to", format!("it must be at most {hours} hours after `from`")));
         }
-        Ok((from, to))
+        Ok(TimeRange::new(from, to))
     }
 }
 
@@ -155,8 +155,8 @@ mod tests {
             let from = from.map(|seconds| TimeParam(UnixMicros(seconds * 1_000_000)));
             Range { from, to: None }.check(now, HOUR * 24)
         };
-        assert_eq!(range(None).unwrap(), (now - HOUR, now));
-        assert_eq!(range(Some(1_699_999_990)).unwrap().1, now);
+        assert_eq!(range(None).unwrap(), TimeRange::new(now - HOUR, now));
+        assert_eq!(range(Some(1_699_999_990)).unwrap().end, now);
         assert!(range(Some(1_700_000_001)).is_err());
         assert!(range(Some(1)).is_err());
     }

@@ -8,7 +8,7 @@ use timeline::coverage::Viewpoint;
 use timeline::others::{OtherArchives, OwnStream};
 use timeline::runs::SiteRunIndex;
 use timeline::{Overview, Timeline, TimelineContext};
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::context::app::{ApiState, DaemonRole};
 use crate::context::camera_info::StreamInfo;
@@ -61,12 +61,7 @@ impl ApiState {
     }
 
     /// The current timeline of a stream.
-    pub(crate) fn timeline(
-        &self,
-        site: &SiteId,
-        stream: &StreamId,
-        range: (UnixMicros, UnixMicros),
-    ) -> Result<Timeline> {
+    pub(crate) fn timeline(&self, site: &SiteId, stream: &StreamId, range: TimeRange) -> Result<Timeline> {
         self.footage(site, stream, Sight::unlimited()).timeline(range)
     }
 
@@ -75,7 +70,7 @@ impl ApiState {
         &self,
         SiteFootage { runs, others }: &SiteFootage<'_>,
         (site, stream): (&SiteId, &StreamId),
-        range: (UnixMicros, UnixMicros),
+        range: TimeRange,
     ) -> Result<Overview> {
         let info = self.served.cameras.stream_info(site, stream);
         let present = self.present(site, stream, info.as_ref(), wire::clock::wall());

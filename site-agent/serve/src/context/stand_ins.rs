@@ -11,7 +11,7 @@ use playback::StreamFootage;
 use playback::export::{ExportError, RecorderChoice, Selection};
 use playback::still::require_footage;
 use timeline::coverage::{CoverageState, SummarySpan};
-use wire::{RangeSet, SiteId, StreamId, UnixMicros};
+use wire::{RangeSet, SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::context::app::ApiState;
 
@@ -19,8 +19,6 @@ use crate::context::app::ApiState;
 const LENGTH_MIN_US: u64 = 2_000_000;
 /// The most streams of one camera that are read besides the requested one.
 const OTHERS_MAX: usize = 7;
-
-type Period = (UnixMicros, UnixMicros);
 
 /// A stream that can be exported for some of the time that the requested one lacks.
 pub(crate) struct StandIn {
@@ -33,13 +31,13 @@ pub(crate) struct StandIn {
 pub(crate) struct Uncovered(RangeSet);
 
 impl Uncovered {
-    pub(crate) fn new(range: Period, covered: &RangeSet) -> Self {
+    pub(crate) fn new(range: TimeRange, covered: &RangeSet) -> Self {
         Self(long_enough(&times([range]).difference(covered)))
     }
 
     /// The range from its first moment to its last, unless everything is covered.
-    pub(crate) fn extent(&self) -> Option<Period> {
-        Some((instant(self.0.first()?), instant(self.0.iter().next_back()?.end)))
+    pub(crate) fn extent(&self) -> Option<TimeRange> {
+        Some(TimeRange::new(instant(self.0.first()?), instant(self.0.iter().next_back()?.end)))
     }
 
     fn within(&self, footage: &RangeSet) -> RangeSet {
@@ -72,13 +70,13 @@ impl Uncovered {
 pub(crate) fn playable(spans: &[SummarySpan]) -> RangeSet {
     let here =
         spans.iter().filter(|span| matches!(span.state, CoverageState::Recorded | CoverageState::Tail));
-    times(here.map(|span| (span.start, span.end)))
+    times(here.map(|span| TimeRange::new(span.start, span.end)))
 }
 
 /// The times that an export would have.
 fn exportable(
     footage: &StreamFootage<'_>,
-    range: Period,
+    range: TimeRange,
     choice: Option<&RecorderChoice>,
 ) -> Result<RangeSet, ExportError> {
     let spans = match Selection::make(footage, range, choice) {
@@ -86,12 +84,12 @@ fn exportable(
         selection => selection?.timeline.spans,
     };
     let finished = spans.iter().filter(|span| span.what.state() == CoverageState::Recorded);
-    Ok(times(finished.map(|span| (span.start, span.end))))
+    Ok(times(finished.map(|span| TimeRange::new(span.start, span.end))))
 }
 
-fn times(periods: impl IntoIterator<Item = Period>) -> RangeSet {
+fn times(periods: impl IntoIterator<Item = TimeRange>) -> RangeSet {
     let micros = |at: UnixMicros| u64::try_from(at.0).unwrap_or(0);
-    periods.into_iter().map(|(from, to)| micros(from)..micros(to)).collect()
+    periods.into_iter().map(|time| micros(time.start)..micros(time.end)).collect()
 }
 
 fn instant(micros: u64) -> UnixMicros {
@@ -130,7 +128,7 @@ impl ApiState {
     pub(crate) fn stand_in_for_export(
         &self,
         footage: &StreamFootage<'_>,
-        range: Period,
+        range: TimeRange,
         choice: Option<&RecorderChoice>,
     ) -> Result<Option<StandIn>, ExportError> {
         let others = self.other_streams(&self.known(), (footage.site, footage.stream));
@@ -169,10 +167,10 @@ mod tests {
     use super::*;
 
     const SECOND: i64 = 1_000_000;
-    const MINUTE: Period = (UnixMicros(0), UnixMicros(60 * SECOND));
+    const MINUTE: TimeRange = TimeRange::from_micros(0, 60 * SECOND);
 
     fn footage(seconds: &[(i64, i64)]) -> RangeSet {
-        times(seconds.iter().map(|(from, to)| (UnixMicros(from * SECOND), UnixMicros(to * SECOND))))
+        times(seconds.iter().map(|(from, to)| TimeRange::from_micros(from * SECOND, to * SECOND)))
     }
 
     fn cover(uncovered: &mut Uncovered, seconds: &[(i64, i64)], resolution_s: u64) -> Vec<(i64, i64)> {
@@ -185,7 +183,7 @@ mod tests {
         let mut uncovered = Uncovered::new(MINUTE, &footage(&[(10, 20)]));
         assert_eq!(cover(&mut uncovered, &[(5, 30)], 0), [(5, 10), (20, 30)]);
         assert_eq!(cover(&mut uncovered, &[(0, 50)], 0), [(0, 5), (30, 50)]);
-        assert_eq!(uncovered.extent(), Some((UnixMicros(50 * SECOND), MINUTE.1)));
+        assert_eq!(uncovered.extent(), Some(TimeRange::new(UnixMicros(50 * SECOND), MINUTE.end)));
     }
 
     #[test]

@@ -22,7 +22,7 @@ use wire::token_bucket::TokenBucket;
 use crate::guard::audit_quota::{Activity, AuditQuotas};
 use crate::guard::audit_views::{RecentViews, ViewKey};
 use crate::guard::relayed::AuditedByOtherNode;
-use crate::http::audit_details::AuditDetails;
+use crate::http::audit_details::{AuditDetails, recorded_parts};
 use crate::http::client::RemoteClient;
 use crate::http::error::{ApiError, ErrorKind};
 
@@ -100,9 +100,11 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
     if !is_change && !is_event && note.footage.or(note.listed).is_none() && !is_refused {
         return response;
     }
-    (record.who, record.detail, record.footage_us) = (who, note.detail, note.footage);
-    record.listed_us = note.listed;
-    record.parts = note.parts;
+    record.who = who;
+    record.detail = note.detail;
+    record.footage_us = note.footage.map(Into::into);
+    record.listed_us = note.listed.map(Into::into);
+    record.parts = recorded_parts(note.parts);
     record.site = record.site.or(note.site.map(|site| site.to_string()));
     record.camera = record.camera.or(note.camera);
     if record.outcome != Outcome::Done {

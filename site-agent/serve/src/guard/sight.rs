@@ -4,12 +4,11 @@ use access::{Caller, Right, Sight};
 use api::error::OutOfSight;
 use api::footage::{Job, rfc3339};
 use wire::text::excerpt;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use crate::guard::auth::forbidden;
 use crate::http::error::{ApiError, ErrorKind};
 
-type Period = (UnixMicros, UnixMicros);
 /// A site and its camera, as a request names them.
 type Named<'a> = (&'a str, &'a str);
 
@@ -36,17 +35,17 @@ pub(crate) fn of_whole(
     caller: &Caller,
     right: Right,
     camera: Named<'_>,
-    (from, to): Period,
+    range: TimeRange,
 ) -> Result<Sight, ApiError> {
     let sight = sight(caller, right, camera)?;
-    match sight.covers((from, to.min(wire::clock::wall()).max(from))) {
+    match sight.covers(TimeRange::new(range.start, range.end.min(wire::clock::wall()).max(range.start))) {
         true => Ok(sight),
-        false => Err(out_of_sight(caller, right, camera, (from, to), &sight)),
+        false => Err(out_of_sight(caller, right, camera, range, &sight)),
     }
 }
 
 /// Fails if nothing of the range may be viewed.
-pub(crate) fn of_part(caller: &Caller, camera: Named<'_>, range: Period) -> Result<Sight, ApiError> {
+pub(crate) fn of_part(caller: &Caller, camera: Named<'_>, range: TimeRange) -> Result<Sight, ApiError> {
     let sight = sight(caller, Right::View, camera)?;
     let has_part = sight.is_unlimited() || sight.parts_of(range).next().is_some();
     if has_part { Ok(sight) } else { Err(out_of_sight(caller, Right::View, camera, range, &sight)) }
@@ -54,7 +53,7 @@ pub(crate) fn of_part(caller: &Caller, camera: Named<'_>, range: Period) -> Resu
 
 /// Fails unless the caller could make this export now. Returns the sight of each of its cameras.
 pub(crate) fn of_export(caller: &Caller, job: &Job) -> Result<Vec<(String, Sight)>, ApiError> {
-    let of = |(camera, range): (String, Period)| {
+    let of = |(camera, range): (String, TimeRange)| {
         of_whole(caller, Right::Export, (job.site.as_str(), &camera), range).map(|sight| (camera, sight))
     };
     let sights: Result<_, ApiError> = job.footage().into_iter().map(of).collect();
@@ -69,19 +68,19 @@ fn out_of_sight(
     caller: &Caller,
     right: Right,
     (site, camera): Named<'_>,
-    (from_us, to_us): Period,
+    range: TimeRange,
     sight: &Sight,
 ) -> ApiError {
     let footage = OutOfSight {
         site: site.to_owned(),
         cameras: vec![excerpt(camera)],
-        from_us,
-        to_us: to_us.min(wire::clock::wall()).max(from_us),
+        from_us: range.start,
+        to_us: range.end.min(wire::clock::wall()).max(range.start),
         export: right == Right::Export,
     };
-    let period = |(from, to): &Period| match *to > wire::clock::wall() {
-        true => format!("since {}", rfc3339(*from)),
-        false => format!("from {} to {}", rfc3339(*from), rfc3339(*to)),
+    let period = |period: &TimeRange| match period.end > wire::clock::wall() {
+        true => format!("since {}", rfc3339(period.start)),
+        false => format!("from {} to {}", rfc3339(period.start), rfc3339(period.end)),
     };
     let (who, camera, verb) = (caller.name(), excerpt(camera), right.name());
     let limit = match sight.periods() {

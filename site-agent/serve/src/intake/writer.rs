@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use service::metrics::Encoder;
 use wire::proto::entry::Kind;
 use wire::shares::{SharedLimit, SharedRate};
-use wire::{LedgerId, OriginId, SiteId, StreamId};
+use wire::{LedgerId, OriginId, SiteId, StreamId, TimeRange};
 
 use super::request::{Posting, ids_beside};
 use crate::http::error::{ApiError, ErrorKind};
@@ -328,8 +328,7 @@ fn is_cut_short(archive: &Archive, new: &Submission, event: &TypedEvent) -> arch
         entries.extend(archive.query(
             &new.site,
             stream,
-            end - Duration::from_secs(RECORD_SECONDS_MAX as u64),
-            end,
+            TimeRange::new(end - Duration::from_secs(RECORD_SECONDS_MAX as u64), end),
         )?);
     }
     let mut records = entries.iter().filter_map(|found| match found.entry.kind()? {

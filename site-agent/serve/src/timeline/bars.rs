@@ -12,7 +12,7 @@ use serde::Deserialize;
 use timeline::Overview;
 use timeline::coverage::CoverageState;
 use utoipa::IntoParams;
-use wire::{SiteId, StreamId};
+use wire::{SiteId, StreamId, TimeRange};
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::bar_span::{join, worst};
@@ -62,7 +62,7 @@ pub(crate) async fn get_bars(
     Query(range): Query<Range>,
 ) -> Result<Json<Bars>, ApiError> {
     let now = wire::clock::wall();
-    let (from, to) = range.check(now, RANGE_MAX)?;
+    let TimeRange { start: from, end: to } = range.check(now, RANGE_MAX)?;
     let (points, to) = (query.points.unwrap_or(POINTS).clamp(10, POINTS_MAX), to.min(now));
     if from >= to {
         return Err(ApiError::invalid("from", "it must not be in the future"));
@@ -72,13 +72,15 @@ pub(crate) async fn get_bars(
         let known = LazyCell::new(|| shared.known());
         for (site, stream) in select(shared, &caller, &query.cameras)? {
             let footage = sites.entry(site.clone()).or_insert_with(|| shared.site_footage(&site));
-            let mut overview = shared.overview(footage, (&site, &stream), (from, to))?;
+            let mut overview = shared.overview(footage, (&site, &stream), TimeRange::new(from, to))?;
             let resolution = to.since(from) / points;
             let mut sources = sources::periods(&overview.spans, resolution);
             add_time_errors(shared, (&site, &stream), &mut sources)?;
             let mut stand_ins = Vec::new();
-            let uncovered =
-                query.other_streams.0.then(|| Uncovered::new((from, to), &playable(&overview.spans)));
+            let uncovered = query
+                .other_streams
+                .0
+                .then(|| Uncovered::new(TimeRange::new(from, to), &playable(&overview.spans)));
             if let Some(mut uncovered) = uncovered.filter(|uncovered| uncovered.extent().is_some()) {
                 for other in shared.other_streams(&known, (&site, &stream)) {
                     let Some(extent) = uncovered.extent() else { break };
@@ -90,11 +92,12 @@ pub(crate) async fn get_bars(
             let clock = clock_periods(&overview.doubted);
             let other_devices = std::mem::take(&mut overview.other_devices);
             let mut spans = spans(overview, resolution);
-            let locked = shared.served.archive.footage_keys().locked_periods(&site, &stream, (from, to));
+            let locked =
+                shared.served.archive.footage_keys().locked_periods(&site, &stream, TimeRange::new(from, to));
             if !locked.is_empty() {
-                spans.extend(locked.into_iter().map(|(from_us, to_us)| BarSpan {
-                    from_us,
-                    to_us,
+                spans.extend(locked.into_iter().map(|time| BarSpan {
+                    from_us: time.start,
+                    to_us: time.end,
                     state: BarState::Locked,
                 }));
                 spans = join(worst(spans), resolution);
@@ -140,11 +143,17 @@ fn add_time_errors(
 ) -> archive::Result<()> {
     let of_card = || periods.iter().filter(|period| period.source == FootageSource::Card);
     let range = of_card().map(|period| period.from_us).min().zip(of_card().map(|period| period.to_us).max());
-    let Some(range) = range.filter(|(from, to)| to.since(*from) <= TIME_ERRORS_WITHIN) else { return Ok(()) };
+    let Some(range) = range.map(TimeRange::from).filter(|range| range.duration() <= TIME_ERRORS_WITHIN)
+    else {
+        return Ok(());
+    };
     let timeline = shared.timeline(site, stream, range)?;
     for period in periods {
-        period.time_error_us =
-            sources::time_error_us(&timeline, Some(period.source), (period.from_us, period.to_us));
+        period.time_error_us = sources::time_error_us(
+            &timeline,
+            Some(period.source),
+            TimeRange::new(period.from_us, period.to_us),
+        );
     }
     Ok(())
 }
@@ -167,7 +176,10 @@ pub(crate) fn spans(Overview { spans, standby, .. }: Overview, resolution: Durat
     let others = spans.iter().filter_map(|stretch| {
         Some(BarSpan { from_us: stretch.start, to_us: stretch.end, state: state(stretch)? })
     });
-    let standby =
-        standby.into_iter().map(|(from_us, to_us)| BarSpan { from_us, to_us, state: BarState::Standby });
+    let standby = standby.into_iter().map(|time| BarSpan {
+        from_us: time.start,
+        to_us: time.end,
+        state: BarState::Standby,
+    });
     join(worst(others.chain(standby).collect()), resolution)
 }

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use timeline::Timeline;
 use timeline::coverage::{RecordingOverlap, Span, SpanKind, SummarySpan, cause_name, summary, totals};
 use utoipa::IntoParams;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use crate::context::app::{App, blocking};
 use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};
@@ -52,13 +52,13 @@ pub(crate) async fn get_coverage(
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
         let timeline = shared.timeline(&site, &stream, range)?;
         let locked = shared.served.archive.footage_keys().locked_periods(&site, &stream, range);
-        let locked = locked.into_iter().map(|(from, to)| Period::new(from, to)).collect();
+        let locked = locked.into_iter().map(Period::from).collect();
         Ok(Json(Coverage { locked, ..describe(&timeline, range, merged) }))
     })
     .await
 }
 
-pub(crate) fn describe(timeline: &Timeline, (from, to): (UnixMicros, UnixMicros), merged: bool) -> Coverage {
+pub(crate) fn describe(timeline: &Timeline, time: TimeRange, merged: bool) -> Coverage {
     let totals = totals(&timeline.spans);
     let spans = if merged {
         summary(&timeline.spans).iter().map(|span| merged_span(span, timeline)).collect()
@@ -71,7 +71,7 @@ pub(crate) fn describe(timeline: &Timeline, (from, to): (UnixMicros, UnixMicros)
         later: overlap.later.origin,
     };
     Coverage {
-        range: Period::new(from, to),
+        range: Period::new(time.start, time.end),
         spans,
         recorded_s: totals.recorded.as_secs_f64(),
         arriving_s: totals.arriving.as_secs_f64(),
@@ -85,7 +85,7 @@ pub(crate) fn describe(timeline: &Timeline, (from, to): (UnixMicros, UnixMicros)
         clock: clock_periods(timeline.doubted()),
         conflicts: timeline.conflicts.iter().map(conflict).collect(),
         other_devices: timeline.other_devices().to_vec(),
-        frames_lost: timeline.frames_lost.iter().map(|(from, to)| Period::new(*from, *to)).collect(),
+        frames_lost: timeline.frames_lost.iter().copied().map(Period::from).collect(),
     }
 }
 
@@ -94,7 +94,7 @@ pub(crate) fn clock_periods(doubted: &[DoubtedFootage]) -> Vec<ClockPeriod> {
     let period = |one: &DoubtedFootage| {
         let declared = one.declared(one.stored);
         ClockPeriod {
-            period: Period::new(one.stored.0, one.stored.1),
+            period: Period::new(one.stored.start, one.stored.end),
             origin: declared.origin,
             state: match declared.state {
                 ClockFinding::Unchecked => ClockState::Unchecked,
@@ -120,7 +120,7 @@ fn single_span(span: &Span, timeline: &Timeline) -> CoverageSpan {
         cause: cause.map(cause_name),
         detail: detail.to_owned(),
         source,
-        time_error_us: time_error_us(timeline, source, (span.start, span.end)),
+        time_error_us: time_error_us(timeline, source, TimeRange::new(span.start, span.end)),
         ..CoverageSpan::default()
     };
     match &span.what {
@@ -156,7 +156,7 @@ fn merged_span(span: &SummarySpan, timeline: &Timeline) -> CoverageSpan {
         detail: span.detail.clone(),
         spans: Some(span.spans),
         source,
-        time_error_us: time_error_us(timeline, source, (span.start, span.end)),
+        time_error_us: time_error_us(timeline, source, TimeRange::new(span.start, span.end)),
         ..CoverageSpan::default()
     }
 }

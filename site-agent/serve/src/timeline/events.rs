@@ -56,7 +56,12 @@ pub(crate) async fn list_events(
         let found = shared.event_archives(&site).events(&shared.served.archive, &site, &query)?;
         let more = found.events.len() > EVENTS_MAX;
         let events = found.events.iter().take(EVENTS_MAX).filter_map(event_of).collect();
-        Ok(Json(Events { range: Period::new(range.0, range.1), events, more, elsewhere: found.elsewhere }))
+        Ok(Json(Events {
+            range: Period::new(range.start, range.end),
+            events,
+            more,
+            elsewhere: found.elsewhere,
+        }))
     })
     .await
 }

@@ -8,7 +8,7 @@ use access::{Caller, Right, Sight};
 use api::events::{CameraMarks, TypedEvent, kinds};
 use archive::{ArchiveReader, EventOrder, EventPosition, EventSearch};
 use timeline::others::{self, FoundPage, OtherArchives};
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use crate::context::app::ApiState;
 use crate::http::error::{ApiError, ErrorKind};
@@ -17,8 +17,6 @@ const PAGE_EVENTS: usize = 1000;
 const PAGES_MAX: usize = 20;
 /// An alarm is current until this time after its end, and from this time before its start, since a site's clock may be ahead.
 const CURRENT_FOR: Duration = Duration::from_secs(60);
-
-type Period = (UnixMicros, UnixMicros);
 
 /// Neither the events nor the place of the next page tell of one that is out of sight.
 pub(super) fn search(
@@ -37,12 +35,13 @@ pub(super) fn search(
             .ok()
             .and_then(|site| caller.sight(Right::View, &site, &event.camera, now));
         sight.is_some_and(|sight| {
-            sight.covers((event.start_us, event.match_us)) || is_current_alarm(event, present)
+            sight.covers(TimeRange::new(event.start_us, event.match_us)) || is_current_alarm(event, present)
         })
     };
     // One search around both would read all cameras' events between an approved period and the present.
-    let recorded =
-        narrowed(shared, caller, sites, asked, |sight| sight.parts_of((asked.from, asked.to)).collect());
+    let recorded = narrowed(shared, caller, sites, asked, |sight| {
+        sight.parts_of(TimeRange::new(asked.from, asked.to)).collect()
+    });
     let current = narrowed(shared, caller, sites, asked, |_| Vec::from_iter(present));
     let mut found = FoundPage { events: Vec::new(), next: None, elsewhere: BTreeMap::new() };
     for search in recorded.into_iter().chain(current) {
@@ -91,15 +90,15 @@ fn first_seen(
 }
 
 /// The times whose alarms are current, if the search asks for the present. Visits tell of earlier moments of an event.
-fn present(asked: &EventSearch, now: UnixMicros) -> Option<Period> {
-    ((asked.from..asked.to).contains(&now) && !asked.visits)
-        .then(|| (asked.from.max(now - CURRENT_FOR), asked.to.min(now + CURRENT_FOR)))
+fn present(asked: &EventSearch, now: UnixMicros) -> Option<TimeRange> {
+    (asked.range().contains(now) && !asked.visits)
+        .then(|| asked.range().cut_to(TimeRange::new(now - CURRENT_FOR, now + CURRENT_FOR)))
 }
 
 /// An alarm is any event other than motion.
-fn is_current_alarm(event: &TypedEvent, present: Option<Period>) -> bool {
+fn is_current_alarm(event: &TypedEvent, present: Option<TimeRange>) -> bool {
     event.details.kind != kinds::MOTION
-        && present.is_some_and(|(from, to)| from <= event.end_us && event.start_us < to)
+        && present.is_some_and(|time| time.start <= event.end_us && event.start_us < time.end)
 }
 
 /// Narrows a search to the cameras in sight, and to the times that `periods` picks for them.
@@ -108,7 +107,7 @@ fn narrowed(
     caller: &Caller,
     sites: &BTreeMap<SiteId, OtherArchives>,
     asked: &EventSearch,
-    periods: impl Fn(&Sight) -> Vec<Period>,
+    periods: impl Fn(&Sight) -> Vec<TimeRange>,
 ) -> Option<EventSearch> {
     let (mut cameras, mut from, mut to) = (BTreeSet::new(), asked.to, asked.from);
     for (site, stream) in shared.known().iter().filter(|(site, _)| sites.contains_key(site)) {
@@ -116,7 +115,7 @@ fn narrowed(
         let sight = caller.sight(Right::View, site, &camera, wire::clock::wall());
         let sight = sight.filter(|_| asked.cameras.is_empty() || asked.cameras.contains(&camera));
         for part in sight.iter().flat_map(&periods) {
-            (from, to) = (from.min(part.0), to.max(part.1));
+            (from, to) = (from.min(part.start), to.max(part.end));
             cameras.insert(camera.clone());
         }
     }
@@ -139,9 +138,9 @@ pub(super) fn marks(
     if sight.is_unlimited() {
         return Some(all);
     }
-    all.marks.retain(|mark| sight.covers((mark.from_us, mark.to_us)));
+    all.marks.retain(|mark| sight.covers(TimeRange::new(mark.from_us, mark.to_us)));
     for (number, amount) in (0..).zip(&mut all.amounts) {
-        if !sight.covers((from + step * number, from + step * (number + 1))) {
+        if !sight.covers(TimeRange::new(from + step * number, from + step * (number + 1))) {
             *amount = 0;
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use api::footage::{FootageSource, SourcePeriod};
 use timeline::Timeline;
 use timeline::coverage::{CoverageState, SummarySpan};
-use wire::{OriginKind, UnixMicros};
+use wire::{OriginKind, TimeRange};
 
 pub(crate) fn source_of(kind: OriginKind) -> Option<FootageSource> {
     match kind {
@@ -24,10 +24,10 @@ pub(crate) fn source_here(span: &SummarySpan) -> Option<FootageSource> {
 pub(crate) fn time_error_us(
     timeline: &Timeline,
     source: Option<FootageSource>,
-    (from, to): (UnixMicros, UnixMicros),
+    range: TimeRange,
 ) -> Option<u64> {
     source.filter(|source| *source == FootageSource::Card)?;
-    timeline.time_error_us(from, to).map(u64::from)
+    timeline.time_error_us(range).map(u64::from)
 }
 
 /// Periods of one source that are less than `resolution` apart are joined, also across one of the other source.

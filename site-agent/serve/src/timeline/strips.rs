@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::footage::{BarSpan, BarState};
 use service::workers::Worker;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::context::app::ApiState;
 use crate::context::bar_span::overlay;
@@ -63,7 +63,11 @@ pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>, worker: &Worker) {
 fn strip(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> archive::Result<Vec<BarSpan>> {
     let now: UnixMicros = wire::clock::wall();
     let footage = shared.site_footage(site);
-    let bar =
-        |stream| Ok(spans(shared.overview(&footage, (site, stream), (now - LENGTH, now))?, LENGTH / POINTS));
+    let bar = |stream| {
+        Ok(spans(
+            shared.overview(&footage, (site, stream), TimeRange::new(now - LENGTH, now))?,
+            LENGTH / POINTS,
+        ))
+    };
     Ok(overlay(&streams.iter().map(bar).collect::<archive::Result<Vec<_>>>()?))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use timeline::Overview;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange};
 
 use crate::context::app::{ApiState, blocking};
 use crate::http::background;
@@ -45,7 +45,7 @@ impl FootageSurvey {
     pub async fn examine<T: Send + 'static>(
         &self,
         sites: Vec<(SiteId, Vec<StreamId>)>,
-        range: (UnixMicros, UnixMicros),
+        range: TimeRange,
         examine: impl Fn(SurveyedSite<'_>) -> T + Send + Sync + 'static,
     ) -> Result<Vec<T>, ApiError> {
         let shared = self.0.clone();

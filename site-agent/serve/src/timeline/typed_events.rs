@@ -12,8 +12,8 @@ use axum::{Extension, Json};
 use serde::Deserialize;
 use timeline::others::OtherArchives;
 use utoipa::{IntoParams, ToSchema};
-use wire::SiteId;
 use wire::text::excerpt;
+use wire::{SiteId, TimeRange};
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{Flag, Range};
@@ -179,7 +179,7 @@ pub(crate) async fn get_event_marks(
 
 impl EventFilter {
     fn check(&self, range: &Range) -> Result<EventSearch, ApiError> {
-        let (from, to) = range.check(wire::clock::wall(), RANGE_MAX)?;
+        let TimeRange { start: from, end: to } = range.check(wire::clock::wall(), RANGE_MAX)?;
         let camera = |name: &str| wire::id::check_slug(name).map(|()| name.to_owned());
         let kind = |name: &str| check_kind(name).map(|()| name.to_owned());
         Ok(EventSearch {
@@ -187,7 +187,7 @@ impl EventFilter {
             kinds: list("kind", self.kind.as_deref(), KINDS_MAX, kind)?,
             not_kinds: list("not_kind", self.not_kind.as_deref(), KINDS_MAX, kind)?,
             source: short_text("source", self.source.as_deref())?,
-            ..EventSearch::within(from, to)
+            ..EventSearch::within(TimeRange::new(from, to))
         })
     }
 }

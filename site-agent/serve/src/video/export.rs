@@ -14,7 +14,7 @@ use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, RecorderCh
 use serde::Deserialize;
 use timeline::coverage::totals;
 use utoipa::IntoParams;
-use wire::UnixMicros;
+use wire::TimeRange;
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};
@@ -91,7 +91,7 @@ pub(crate) async fn export(
 fn plan(
     shared: &ApiState,
     footage: &StreamFootage<'_>,
-    range: (UnixMicros, UnixMicros),
+    range: TimeRange,
     choice: Option<&RecorderChoice>,
     options: &Options,
 ) -> Result<ExportPlan, ApiError> {
@@ -121,7 +121,7 @@ fn plan(
 }
 
 /// Refuses a range of which a part is on a hub node that can't be asked.
-pub(super) fn check_complete(selection: &Selection, range: (UnixMicros, UnixMicros)) -> Result<(), ApiError> {
+pub(super) fn check_complete(selection: &Selection, range: TimeRange) -> Result<(), ApiError> {
     let Some(place) = selection.elsewhere() else { return Ok(()) };
     let amount = human::duration(totals(&selection.unseen).elsewhere);
     let detail =

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use playback::still::{FULL_WIDTH, PictureKey, decode, read, require_footage};
 use serde::Deserialize;
 use utoipa::IntoParams;
+use wire::TimeRange;
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{Flag, StreamQuery, TimeParam, resolve_stream};
@@ -65,7 +66,7 @@ pub(crate) async fn get_still(
     let width = query.width.unwrap_or(WIDTH).clamp(16, WIDTH_MAX) / 2 * 2;
     let at = query.at.as_ref().map_or(wire::clock::wall() - LIVE_DELAY, |at| at.0);
     let sight = match query.at {
-        Some(_) => sight::of_whole(&caller, Right::View, (&site, &camera), (at, at))?,
+        Some(_) => sight::of_whole(&caller, Right::View, (&site, &camera), TimeRange::new(at, at))?,
         // The latest picture counts as live.
         None => sight::sight(&caller, Right::View, (&site, &camera)).map(|_| Sight::unlimited())?,
     };
@@ -118,8 +119,12 @@ pub(crate) async fn save_still(
     if !new.at_us.is_plausible() {
         return Err(ApiError::invalid("at_us", "it must be Unix time in microseconds"));
     }
-    let sight =
-        sight::of_whole(&caller, Right::Export, (site.as_str(), stream.camera()), (new.at_us, new.at_us))?;
+    let sight = sight::of_whole(
+        &caller,
+        Right::Export,
+        (site.as_str(), stream.camera()),
+        TimeRange::new(new.at_us, new.at_us),
+    )?;
     let note = Extension(AuditDetails::of_footage(new.at_us, new.at_us));
     if new.has_picture {
         return Ok((StatusCode::NO_CONTENT, note).into_response());

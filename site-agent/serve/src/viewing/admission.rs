@@ -10,7 +10,7 @@ use axum::Extension;
 use axum::extract::FromRequestParts;
 use axum::extract::rejection::ExtensionRejection;
 use axum::http::request::Parts;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use crate::guard::audit_trail::Auditor;
 use crate::guard::auth::Identity;
@@ -108,7 +108,7 @@ impl Admission {
         };
         let sight = match replay {
             Some(Replay { from, to }) => {
-                sight::of_part(&caller, named, (from, to.unwrap_or(UnixMicros::MAX)))
+                sight::of_part(&caller, named, TimeRange::new(from, to.unwrap_or(UnixMicros::MAX)))
             }
             None => sight::sight(&caller, Right::View, named),
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use playback::live::tile::{Outage, Outages, Subscription};
 use timeline::coverage::cause_name;
 use timeline::recorded_periods;
-use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
+use wire::{ReplicationMode, SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::context::app::{ApiState, DaemonRole, blocking};
 
@@ -59,8 +59,9 @@ pub(super) fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) ->
 fn last_picture(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> Option<UnixMicros> {
     let now = wire::clock::wall();
     let of_stream = |stream| {
-        let recorded = recorded_periods(&shared.served.archive, (site, stream), (now - SEARCHED, now));
-        let committed = recorded.ok()?.last().map(|(_, end)| *end);
+        let recorded =
+            recorded_periods(&shared.served.archive, (site, stream), TimeRange::new(now - SEARCHED, now));
+        let committed = recorded.ok()?.last().map(|time| time.end);
         shared.served.tails.tails(site, stream).iter().map(|tail| tail.end).chain(committed).max()
     };
     streams.iter().filter_map(of_stream).max()

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use playback::feed::FeedItem;
 use playback::feed::recorded::{Progress, RecordedFeed};
 use tokio::sync::mpsc;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::Viewer;
 use crate::context::app::{ApiState, blocking};
@@ -32,9 +32,10 @@ impl Viewer {
             return Err(ApiError::invalid("from", "it must be earlier than `to`"));
         }
         let sight = self.admission.sight(&site, stream.camera())?;
-        let seen = sight.parts_of((from, to.unwrap_or(UnixMicros::MAX))).next();
-        let from =
-            seen.ok_or_else(|| ApiError::new(ErrorKind::Forbidden, "nothing of this range may be seen"))?.0;
+        let seen = sight.parts_of(TimeRange::new(from, to.unwrap_or(UnixMicros::MAX))).next();
+        let from = seen
+            .ok_or_else(|| ApiError::new(ErrorKind::Forbidden, "nothing of this range may be seen"))?
+            .start;
         let feed = Mutex::new(RecordedFeed::new(from, to));
         let reader = Arc::new(Reader { viewer: self.clone(), site, stream, feed });
         let first = reader.next().await?;

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 use timeline::others::{ArchiveLink, OtherArchive, OtherArchives, answer, search_events};
 use wire::proto::entry::Kind;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use crate::scene::{A, BEGIN_S, Scene, at, site};
 
@@ -170,7 +170,7 @@ async fn the_events_of_two_nodes_are_one_list_and_a_dead_node_is_named() {
     let questions = Arc::new(AtomicUsize::new(0));
     let others = |site: &SiteId, archive: Option<&Archive>| {
         let (link, period) =
-            (Box::new(Node(archive.cloned(), questions.clone())), (UnixMicros::MIN, at(60.0)));
+            (Box::new(Node(archive.cloned(), questions.clone())), TimeRange::new(UnixMicros::MIN, at(60.0)));
         OtherArchives::new(
             site,
             [OtherArchive { node: "hub-1".to_owned(), period, uploads_stalled: None, link }],
@@ -179,7 +179,7 @@ async fn the_events_of_two_nodes_are_one_list_and_a_dead_node_is_named() {
     let search = |archive, from| {
         let sites = (0..200).map(|number| SiteId::new(format!("shop-{number}")).unwrap());
         let sites = sites.map(|site| (site.clone(), others(&site, archive))).collect();
-        search_events(&own.archive, &sites, &EventSearch::within(at(from), at(99.0))).unwrap()
+        search_events(&own.archive, &sites, &EventSearch::within(TimeRange::new(at(from), at(99.0)))).unwrap()
     };
 
     let page = search(Some(&other.archive), 0.0);
@@ -194,7 +194,7 @@ async fn the_events_of_two_nodes_are_one_list_and_a_dead_node_is_named() {
 
     let marks = MarkSearch {
         with_amounts: false,
-        events: EventSearch::within(at(0.0), at(99.0)),
+        events: EventSearch::within(TimeRange::new(at(0.0), at(99.0))),
         step: Duration::from_secs(20),
     };
     let found = others(&site(), Some(&other.archive)).event_marks(&own.archive, &site(), &marks).unwrap();
@@ -215,14 +215,15 @@ impl ArchiveLink for EarlierNode {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_ignores_a_condition_is_named_and_adds_no_events() {
     let (own, other) = (scene_with(&[]).await, scene_with(&[happened(1, "sale", 30, 30)]).await);
-    let (link, period) = (Box::new(EarlierNode(other.archive.clone())), (UnixMicros::MIN, at(60.0)));
+    let (link, period) =
+        (Box::new(EarlierNode(other.archive.clone())), TimeRange::new(UnixMicros::MIN, at(60.0)));
     let others = OtherArchives::new(
         &site(),
         [OtherArchive { node: "hub-1".to_owned(), period, uploads_stalled: None, link }],
     );
     let search = EventSearch {
         conditions: vec!["total>50".parse().unwrap()],
-        ..EventSearch::within(at(0.0), at(99.0))
+        ..EventSearch::within(TimeRange::new(at(0.0), at(99.0)))
     };
     let page = search_events(&own.archive, &[(site(), others)].into(), &search).unwrap();
     assert!(page.events.is_empty() && page.elsewhere[&site()].contains("must be updated"));

@@ -5,7 +5,7 @@ use archive::unfinished::{LiveUnfinishedSegments, NoUnfinishedSegments};
 use playback::StreamFootage;
 use playback::export::{Export, ExportError, ExportPlan, ExportSummary, export_range};
 use timeline::{TimelineContext, timeline};
-use wire::SegmentNumber;
+use wire::{SegmentNumber, TimeRange};
 
 use crate::clip::{count_frames, h264, h265};
 use crate::live::{parts, publish};
@@ -16,7 +16,7 @@ fn export(archive: &Archive, from: f64, to: f64) -> Result<(Vec<u8>, ExportSumma
     let mut file = Vec::new();
     let (site, stream) = (site(), stream());
     let footage = StreamFootage::new(archive, &NoUnfinishedSegments, &site, &stream);
-    let summary = export_range(&footage, (at(from), at(to)), &mut file)?;
+    let summary = export_range(&footage, TimeRange::new(at(from), at(to)), &mut file)?;
     assert_eq!(summary.bytes, file.len() as u64);
     Ok((file, summary))
 }
@@ -190,7 +190,7 @@ async fn a_segment_that_is_committed_during_an_export_is_exported() {
     let mut segmenter = scene.open(A, 0.0).await;
     parts(A, at(0.0))[..5].iter().for_each(|part| publish(&scene, A, part));
     let (archive, tails) = (&scene.archive, LiveUnfinishedSegments::new(scene.live.clone(), site()));
-    let (camera, range) = ((&site(), &stream()), (at(0.0), at(3.5)));
+    let (camera, range) = ((&site(), &stream()), TimeRange::new(at(0.0), at(3.5)));
     let context = TimelineContext { now: at(4.0), ..TimelineContext::default() };
     let timeline = timeline(archive, &tails, camera, range, context).unwrap();
     let begin = || {

@@ -13,6 +13,7 @@ use media::read::Header;
 use playback::StreamFootage;
 use playback::export::export_range;
 use serde_json::{Value, json};
+use wire::TimeRange;
 use wire::proto::entry::Kind;
 use wire::proto::{Gap, GapCause};
 
@@ -68,7 +69,7 @@ async fn proof(early: bool) -> Value {
     let mut file = Vec::new();
     let (site, stream) = (site(), stream());
     let footage = StreamFootage::new(&scene.archive, &NoUnfinishedSegments, &site, &stream);
-    export_range(&footage, (at(0.0), at(28.96)), &mut file).unwrap();
+    export_range(&footage, TimeRange::new(at(0.0), at(28.96)), &mut file).unwrap();
     let report = verify_export(Cursor::new(&file));
     assert_eq!((report.ok, report.proven), (true, 24), "{:?}", report.problems);
     assert_eq!(report.unproven.len(), if early { 2 } else { 0 });

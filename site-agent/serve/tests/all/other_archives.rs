@@ -13,7 +13,7 @@ use playback::{PlaybackError, StreamFootage};
 use timeline::TimelineContext;
 use timeline::others::{ArchiveLink, EventQuery, OtherArchive, OtherArchives, OwnStream, answer};
 use timeline::runs::SiteRunIndex;
-use wire::{SegmentNumber, SiteId, UnixMicros};
+use wire::{SegmentNumber, SiteId, TimeRange, UnixMicros};
 
 use crate::clip::h264;
 use crate::scene::{A, B, Scene, at, ledger, site, stream};
@@ -35,7 +35,7 @@ fn hub_1(scene: &Scene, answers: i64, until: f64) -> OtherArchive {
     let link = Box::new(Node(scene.archive.clone(), Arc::new(answers.into())));
     OtherArchive {
         node: "hub-1".to_owned(),
-        period: (UnixMicros::MIN, at(until)),
+        period: TimeRange::new(UnixMicros::MIN, at(until)),
         uploads_stalled: None,
         link,
     }
@@ -53,13 +53,13 @@ fn with_footage<T>(
 
 fn export(footage: &StreamFootage<'_>) -> Result<Vec<u8>, ExportError> {
     let mut file = Vec::new();
-    export_range(footage, (at(0.0), at(57.0)), &mut file).map(|_| file)
+    export_range(footage, TimeRange::new(at(0.0), at(57.0)), &mut file).map(|_| file)
 }
 
 /// Everything that a viewer can get, in a form that can be compared.
 fn everything(footage: &StreamFootage<'_>) -> (String, Vec<u8>, Bytes) {
     let StreamFootage { archive, tails, site, stream, .. } = *footage;
-    let (range, now) = ((at(0.0), at(57.0)), wire::clock::wall());
+    let (range, now) = (TimeRange::new(at(0.0), at(57.0)), wire::clock::wall());
     let timeline = footage.timeline(range).unwrap();
     let own = OwnStream { runs: &SiteRunIndex::of(archive, site), tails, site, stream };
     let overview =
@@ -99,7 +99,8 @@ async fn moved_site() -> (Scene, Scene) {
 }
 
 fn states(footage: &StreamFootage<'_>) -> Vec<(i64, &'static str, String)> {
-    let spans = timeline::coverage::summary(&footage.timeline((at(0.0), at(31.0))).unwrap().spans);
+    let spans =
+        timeline::coverage::summary(&footage.timeline(TimeRange::new(at(0.0), at(31.0))).unwrap().spans);
     let seconds = |time: UnixMicros| time.since(at(0.0)).as_secs_f64().round() as i64;
     spans.into_iter().map(|span| (seconds(span.end), span.state.name(), span.detail)).collect()
 }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use wire::entry::Entry;
 use wire::proto::Segment;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, SegmentNumber, UnixMicros};
+use wire::{LedgerId, SegmentNumber, TimeRange, UnixMicros};
 
 use crate::clip::run;
 use crate::forgery::{boxes, close, refused};
@@ -130,7 +130,7 @@ fn segments_of_every_release_are_read_and_recovered() {
 async fn segments_of_every_release_are_exported_again_with_all_pictures_and_sound() {
     for (sample, _, codecs) in samples() {
         let (scene, (ledger, entry)) = (sample.archive().await, sample.entry());
-        let (range, mut file) = ((UnixMicros(entry.start_us), UnixMicros(entry.end_us)), Vec::new());
+        let (range, mut file) = (TimeRange::from_micros(entry.start_us, entry.end_us), Vec::new());
         let site = site();
         let footage = StreamFootage::new(&scene.archive, &NoUnfinishedSegments, &site, &ledger.stream);
         export_range(&footage, range, &mut file).unwrap();

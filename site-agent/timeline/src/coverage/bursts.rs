@@ -15,7 +15,7 @@ impl RecordedSegment {
             ledger: self.ledger.clone(),
             seq: Some(self.seq),
             segment: self.segment,
-            place: RecordingCompleteness::Held,
+            place: RecordingCompleteness::Complete,
             acked: self.acked,
         }
     }

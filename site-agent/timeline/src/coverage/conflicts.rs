@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use wire::{LedgerId, UnixMicros};
+use wire::{LedgerId, TimeRange, UnixMicros};
 
 use super::{RecordedSegment, StreamHistory};
 
@@ -26,8 +26,8 @@ pub struct RecordingOverlap {
     pub later: LedgerId,
 }
 
-/// The conflicts in `from..to`, in order; only the first thousand.
-pub fn conflicts(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec<RecordingOverlap> {
+/// Returns the first thousand conflicts in the range, in order.
+pub fn conflicts(known: &StreamHistory, range: TimeRange) -> Vec<RecordingOverlap> {
     let mut recordings: Vec<&RecordedSegment> =
         known.recordings.iter().filter(|one| one.is_live_at_site()).collect();
     recordings.sort_by_key(|one| (one.start, one.end));
@@ -36,9 +36,9 @@ pub fn conflicts(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec
     let mut longest: Option<&RecordedSegment> = None;
     for next in recordings {
         if let Some(before) = longest {
-            let (start, end) = (next.start.max(from), next.end.min(before.end).min(to));
-            if start < end {
-                note(&mut conflicts, (start, end), before, next);
+            let twice = TimeRange::new(next.start, next.end.min(before.end));
+            if let Some(time) = twice.intersect(range) {
+                note(&mut conflicts, time, before, next);
             }
         }
         if longest.is_none_or(|longest| next.end > longest.end) {
@@ -54,24 +54,19 @@ fn drop_short(conflicts: &mut Vec<RecordingOverlap>) {
 }
 
 /// Adds a conflict, or extends the last one.
-fn note(
-    conflicts: &mut Vec<RecordingOverlap>,
-    (start, end): (UnixMicros, UnixMicros),
-    a: &RecordedSegment,
-    b: &RecordedSegment,
-) {
+fn note(conflicts: &mut Vec<RecordingOverlap>, time: TimeRange, a: &RecordedSegment, b: &RecordedSegment) {
     let order = |one: &RecordedSegment| (one.precedence(), !one.clock_checked, one.received, one.seq);
     let (first, later) = if order(a) <= order(b) { (a, b) } else { (b, a) };
     let goes_on = conflicts
         .last_mut()
-        .filter(|last| last.first == first.ledger && last.later == later.ledger && start <= last.end);
+        .filter(|last| last.first == first.ledger && last.later == later.ledger && time.start <= last.end);
     if let Some(last) = goes_on {
-        last.end = last.end.max(end);
+        last.end = last.end.max(time.end);
         return;
     }
     drop_short(conflicts);
     if conflicts.len() < CONFLICTS_MAX {
         let (first, later) = (first.ledger.clone(), later.ledger.clone());
-        conflicts.push(RecordingOverlap { start, end, first, later });
+        conflicts.push(RecordingOverlap { start: time.start, end: time.end, first, later });
     }
 }

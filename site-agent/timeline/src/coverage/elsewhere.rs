@@ -1,14 +1,13 @@
 //! A node never speaks for footage that it can't see.
 
-use wire::UnixMicros;
+use wire::TimeRange;
 
 use super::{Span, SpanKind};
 
 /// A time of which an archive that can't be asked may have footage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnseenPeriod {
-    pub start: UnixMicros,
-    pub end: UnixMicros,
+    pub time: TimeRange,
     /// For example "on hub-1, which is down".
     pub detail: String,
 }
@@ -29,7 +28,7 @@ pub fn mark_unseen(spans: Vec<Span>, unseen: &[UnseenPeriod]) -> Vec<Span> {
 }
 
 fn split(span: Span, period: &UnseenPeriod) -> Vec<Span> {
-    let (start, end) = (span.start.max(period.start), span.end.min(period.end));
+    let TimeRange { start, end } = span.time().cut_to(period.time);
     if start >= end
         || matches!(span.what, SpanKind::Recorded { .. } | SpanKind::Elsewhere { .. } | SpanKind::Future)
     {

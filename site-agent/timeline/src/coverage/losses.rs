@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use wire::{OriginId, UnixMicros};
+use wire::{OriginId, TimeRange, UnixMicros};
 
 use super::{GapCause, SpanKind, StreamHistory};
 
@@ -22,8 +22,7 @@ pub struct Losses {
 /// A time whose footage and entries were on a hub node that is lost.
 #[derive(Clone, Debug)]
 pub struct LostPeriod {
-    pub start: UnixMicros,
-    pub end: UnixMicros,
+    pub time: TimeRange,
     /// The site has sent its entries again, so they explain the times in which it recorded nothing.
     pub is_site_heard: bool,
     /// A message for people.
@@ -51,9 +50,8 @@ impl LostPeriod {
 
 /// `what` is the state at `at` by the entries alone.
 pub(super) fn or_lost(what: SpanKind, known: &StreamHistory, at: UnixMicros) -> SpanKind {
-    let explains = |lost: &&LostPeriod| {
-        (lost.start..lost.end).contains(&at) && lost.explains(&what, known.replicate.stays_at_site())
-    };
+    let explains =
+        |lost: &&LostPeriod| lost.time.contains(at) && lost.explains(&what, known.replicate.stays_at_site());
     match known.losses.periods.iter().find(explains) {
         Some(lost) => SpanKind::Gap { cause: GapCause::DiskLost, detail: lost.detail.clone() },
         None => what,
@@ -68,14 +66,14 @@ mod tests {
     use super::*;
     use archive::fixtures::ledger;
 
-    fn recording(run: u8, start: i64, held: bool) -> RecordedSegment {
+    fn recording(run: u8, start: i64, present: bool) -> RecordedSegment {
         RecordedSegment {
             ledger: ledger(run),
             seq: Seq(start.unsigned_abs()),
             segment: SegmentNumber(start.unsigned_abs()),
             start: UnixMicros(start),
             end: UnixMicros(start + 10),
-            held,
+            present,
             damaged: false,
             away: false,
             acked: false,
@@ -98,7 +96,7 @@ mod tests {
         let name = |span: Span| {
             (span.start.0, span.what.reason().0.map_or(span.what.state().name().to_owned(), cause_name))
         };
-        coverage_spans(&known, UnixMicros(0), UnixMicros(40)).into_iter().map(name).collect()
+        coverage_spans(&known, TimeRange::from_micros(0, 40)).into_iter().map(name).collect()
     }
 
     fn named<const N: usize>(expected: [(i64, &str); N]) -> Vec<(i64, String)> {
@@ -126,9 +124,9 @@ mod tests {
     #[test]
     fn the_time_of_a_lost_node_is_lost_except_for_footage_that_is_here_or_on_its_way() {
         let states = |is_site_heard| {
-            let (start, end, detail) = (UnixMicros(5), UnixMicros(35), "lost".to_owned());
+            let time = TimeRange::from_micros(5, 35);
             let losses = Losses {
-                periods: vec![LostPeriod { start, end, is_site_heard, detail }],
+                periods: vec![LostPeriod { time, is_site_heard, detail: "lost".to_owned() }],
                 ..Losses::default()
             };
             states(vec![recording(1, 10, true), recording(1, 20, false)], ReplicationMode::Live, losses)

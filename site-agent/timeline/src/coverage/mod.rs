@@ -108,7 +108,7 @@ pub enum SpanKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordingCompleteness {
     /// A complete segment with its entry.
-    Held,
+    Complete,
     /// Parts of a segment without an entry.
     Tail,
 }
@@ -122,7 +122,8 @@ pub struct RecordedSegment {
     pub start: UnixMicros,
     pub end: UnixMicros,
     /// Is the footage here?
-    pub held: bool,
+    #[serde(rename = "held")]
+    pub present: bool,
     /// Was it here, but is damaged?
     pub damaged: bool,
     /// Is it on a disk that is missing?

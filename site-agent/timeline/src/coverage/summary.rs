@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use wire::{OriginKind, ReplicationMode, UnixMicros};
+use wire::{OriginKind, ReplicationMode, TimeRange, UnixMicros};
 
 use super::{GapCause, RecordingCompleteness, Span, SpanKind};
 
@@ -48,7 +48,7 @@ impl CoverageState {
 impl SpanKind {
     pub fn state(&self) -> CoverageState {
         match self {
-            Self::Recorded { place: RecordingCompleteness::Held, .. } => CoverageState::Recorded,
+            Self::Recorded { place: RecordingCompleteness::Complete, .. } => CoverageState::Recorded,
             Self::Recorded { place: RecordingCompleteness::Tail, .. } => CoverageState::Tail,
             Self::Arriving { restoring: false, .. } => CoverageState::Arriving,
             Self::Arriving { restoring: true, .. } => CoverageState::Restoring,
@@ -93,6 +93,10 @@ impl SpanKind {
 }
 
 impl Span {
+    pub fn time(&self) -> TimeRange {
+        TimeRange::new(self.start, self.end)
+    }
+
     pub fn duration(&self) -> Duration {
         self.end.since(self.start)
     }

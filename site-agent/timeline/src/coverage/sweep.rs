@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use wire::{LedgerId, OriginKind, ReplicationMode, UnixMicros};
+use wire::{LedgerId, OriginKind, ReplicationMode, TimeRange, UnixMicros};
 
 use super::deletions::{DeletedEntries, deletions_of_pruned};
 use super::explain::{GapExplainer, add_card_details};
@@ -19,7 +19,7 @@ use super::{
 /// The kind of a candidate. The first one is preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum CandidateKind {
-    Held,
+    Complete,
     Tail,
     /// Here, from the camera's card.
     Card,
@@ -67,16 +67,17 @@ impl Candidate<'_> {
     }
 }
 
-/// The timeline of `from..to`. The spans are in order and cover the range exactly.
-pub fn coverage_spans(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec<Span> {
+/// Calculates the timeline of a range. The spans are in order and cover the range exactly.
+pub fn coverage_spans(known: &StreamHistory, range: TimeRange) -> Vec<Span> {
     let mut candidates = candidates(known);
-    candidates
-        .retain(|candidate| candidate.start < candidate.end && candidate.start < to && candidate.end > from);
+    candidates.retain(|candidate| {
+        candidate.start < candidate.end && candidate.start < range.end && candidate.end > range.start
+    });
     candidates.sort_by(|a, b| (a.start, a.class, &a.ledger).cmp(&(b.start, b.class, &b.ledger)));
     let explainer = GapExplainer::new(known);
     let mut sweep = Sweep { candidates: &candidates, ..Sweep::default() };
     let mut spans: Vec<Span> = Vec::new();
-    let points: Vec<_> = points(known, &candidates, from, to).into_iter().collect();
+    let points: Vec<_> = points(known, &candidates, range).into_iter().collect();
     for pair in points.windows(2) {
         let (start, end) = (pair[0], pair[1]);
         let what = match sweep.best(start) {
@@ -95,12 +96,7 @@ pub fn coverage_spans(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -
 }
 
 /// The times at which something may change.
-fn points(
-    known: &StreamHistory,
-    candidates: &[Candidate<'_>],
-    from: UnixMicros,
-    to: UnixMicros,
-) -> BTreeSet<UnixMicros> {
+fn points(known: &StreamHistory, candidates: &[Candidate<'_>], range: TimeRange) -> BTreeSet<UnixMicros> {
     let runs = known.runs.iter().flat_map(|run| [run.opened, run.last]);
     let mut points: BTreeSet<_> = candidates
         .iter()
@@ -108,12 +104,12 @@ fn points(
         .chain(runs)
         .chain(known.runs_without.iter().copied())
         .chain(known.unrecorded.iter().map(|(since, ..)| *since))
-        .chain(known.losses.periods.iter().flat_map(|lost| [lost.start, lost.end]))
+        .chain(known.losses.periods.iter().flat_map(|lost| [lost.time.start, lost.time.end]))
         .chain([known.now, known.now - ENTRY_DELAY_MAX])
-        .filter(|point| (from..to).contains(point))
+        .filter(|point| range.contains(*point))
         .collect();
-    if from < to {
-        points.extend([from, to]);
+    if !range.is_empty() {
+        points.extend([range.start, range.end]);
     }
     points
 }
@@ -279,7 +275,7 @@ fn pruned_candidates<'a>(
     pruned: &PrunedFootage,
     deletions: impl Iterator<Item = &'a Tombstone>,
 ) -> Vec<Candidate<'a>> {
-    let candidate = |class, (start, end): (UnixMicros, UnixMicros), what| Candidate {
+    let candidate = |class, TimeRange { start, end }, what| Candidate {
         start: start.max(pruned.start),
         end: visible_end(start, end).min(visible_end(pruned.start, pruned.end)),
         class,
@@ -292,7 +288,11 @@ fn pruned_candidates<'a>(
         absence: None,
     };
     let explain = |gone: &Tombstone| {
-        candidate(CandidateKind::Lost, (gone.start, gone.end), deleted(gone.cause, pruned.acked))
+        candidate(
+            CandidateKind::Lost,
+            TimeRange::new(gone.start, gone.end),
+            deleted(gone.cause, pruned.acked),
+        )
     };
     let mut candidates: Vec<_> = deletions.map(explain).collect();
     // What a partner has deleted of its copy explains nothing.
@@ -301,7 +301,7 @@ fn pruned_candidates<'a>(
             cause: GapCause::Expired,
             detail: "recorded, but no longer stored here".to_owned(),
         };
-        candidate(CandidateKind::Pruned, (pruned.start, pruned.end), what)
+        candidate(CandidateKind::Pruned, TimeRange::new(pruned.start, pruned.end), what)
     });
     candidates.extend(unexplained);
     candidates
@@ -322,8 +322,8 @@ fn state_of(
     recording: &RecordedSegment,
 ) -> Option<(CandidateKind, SpanKind)> {
     let (ledger, seq, kind) = (recording.ledger.clone(), recording.seq, recording.ledger.origin.kind());
-    if recording.held {
-        let class = if kind == OriginKind::Card { CandidateKind::Card } else { CandidateKind::Held };
+    if recording.present {
+        let class = if kind == OriginKind::Card { CandidateKind::Card } else { CandidateKind::Complete };
         return Some((class, recording.as_recorded()));
     }
     let lost =
@@ -421,7 +421,7 @@ mod tests {
                 segment: wire::SegmentNumber(seq + 1),
                 start: end,
                 end: UnixMicros(end.0 + 1),
-                held: false,
+                present: false,
                 damaged: false,
                 away: false,
                 acked: false,
@@ -436,6 +436,6 @@ mod tests {
         }
         let (start, end) = (UnixMicros(0), UnixMicros(2 * COUNT));
         let what = deleted(GapCause::Corrupt, false);
-        assert_eq!(coverage_spans(&known, start, end), [Span { start, end, what }]);
+        assert_eq!(coverage_spans(&known, TimeRange::new(start, end)), [Span { start, end, what }]);
     }
 }

@@ -1,5 +1,5 @@
 use proptest::prelude::*;
-use wire::OriginId;
+use wire::{OriginId, TimeRange};
 
 use super::*;
 
@@ -20,7 +20,7 @@ fn recording(origin: u8, seq: u64, start: i64, end: i64) -> RecordedSegment {
         segment: SegmentNumber(seq),
         start: at(start),
         end: at(end),
-        held: true,
+        present: true,
         damaged: false,
         away: false,
         acked: false,
@@ -75,12 +75,12 @@ fn describe(spans: &[Span]) -> Vec<(i64, i64, String)> {
 fn assert_spans(known: &StreamHistory, range: (i64, i64), expected: &[(i64, i64, &str)]) {
     let expected: Vec<_> =
         expected.iter().map(|(start, end, word)| (*start, *end, (*word).to_owned())).collect();
-    assert_eq!(describe(&coverage_spans(known, at(range.0), at(range.1))), expected);
+    assert_eq!(describe(&coverage_spans(known, TimeRange::new(at(range.0), at(range.1)))), expected);
 }
 
 #[test]
 fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
-    let away = |seq, start, end| RecordedSegment { held: false, ..recording(1, seq, start, end) };
+    let away = |seq, start, end| RecordedSegment { present: false, ..recording(1, seq, start, end) };
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 100, 110), away(1, 110, 120), away(2, 120, 130)],
         gone: vec![Tombstone {
@@ -105,7 +105,7 @@ fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
         assert_spans(&known, (100, 130), &expected);
     }
     known.replicate = ReplicationMode::OnDemand;
-    let spans = coverage_spans(&known, at(100), at(130));
+    let spans = coverage_spans(&known, TimeRange::new(at(100), at(130)));
     assert_eq!(totals(&spans).at_site, Duration::from_secs(10));
     assert_eq!(summary(&spans)[1].detail, "only at the site, because the stream is replicated on demand");
     // At the site itself bytes that are not there are missing.
@@ -115,7 +115,7 @@ fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
 
 #[test]
 fn footage_on_a_missing_disk_of_the_site_has_not_expired_with_the_hubs_copy() {
-    let away = RecordedSegment { held: false, away: true, acked: true, ..recording(1, 0, 100, 110) };
+    let away = RecordedSegment { present: false, away: true, acked: true, ..recording(1, 0, 100, 110) };
     let (seqs, cause) = (RangeSet::from(0..1), GapCause::Expired);
     let mut known = StreamHistory {
         recordings: vec![away],
@@ -180,9 +180,15 @@ fn gap_causes_distinguish_stops_crashes_and_the_current_recorder_state() {
         &[(0, 10, "1#0"), (10, 20, "Stopped"), (20, 30, "2#0"), (30, 300, "CameraRefused")],
     );
     known.viewpoint = Viewpoint::Vault { late: None };
-    assert_eq!(describe(&coverage_spans(&known, at(25), at(300)))[1], (30, 300, "CameraRefused".to_owned()));
+    assert_eq!(
+        describe(&coverage_spans(&known, TimeRange::new(at(25), at(300))))[1],
+        (30, 300, "CameraRefused".to_owned())
+    );
     known.viewpoint = Viewpoint::Vault { late: Some("the site is not connected".into()) };
-    assert_eq!(describe(&coverage_spans(&known, at(25), at(300)))[1], (30, 300, "pending".to_owned()));
+    assert_eq!(
+        describe(&coverage_spans(&known, TimeRange::new(at(25), at(300))))[1],
+        (30, 300, "pending".to_owned())
+    );
 }
 
 /// A recorder is killed at 140 and is back at 150; its standby takes over where it can.
@@ -301,7 +307,7 @@ fn footage_received_later_does_not_hide_existing_footage() {
         [(95, 100, "9#0"), (100, 110, "1#0"), (110, 120, "1#1"), (120, 130, "1#2"), (130, 700, "9#0")];
     assert_spans(&known, (95, 700), &expected);
     let conflict = RecordingOverlap { start: at(100), end: at(130), first: ledger(1), later: ledger(9) };
-    assert_eq!(conflicts(&known, at(0), at(1_000)), [conflict]);
+    assert_eq!(conflicts(&known, TimeRange::new(at(0), at(1_000))), [conflict]);
 
     // Not even at once.
     let at_once = heard(forged.clone(), 131);
@@ -314,7 +320,7 @@ fn footage_received_later_does_not_hide_existing_footage() {
         ..known
     };
     assert_spans(&known, (99, 111), &[(99, 100, "9#0"), (100, 110, "1#0"), (110, 111, "9#0")]);
-    assert_eq!(conflicts(&known, at(0), at(1_000))[0].first, ledger(1));
+    assert_eq!(conflicts(&known, TimeRange::new(at(0), at(1_000)))[0].first, ledger(1));
 }
 
 #[test]
@@ -330,7 +336,7 @@ fn coverage_does_not_alternate_between_site_and_standby() {
     let expected =
         [(0, 10, "1#0"), (10, 20, "1#1"), (20, 30, "1#2"), (30, 40, "1#3"), (40, 44, "2#3"), (44, 54, "2#4")];
     assert_spans(&known, (0, 54), &expected);
-    assert_eq!(conflicts(&known, at(0), at(100)), [], "that is what a standby is for");
+    assert_eq!(conflicts(&known, TimeRange::new(at(0), at(100))), [], "that is what a standby is for");
 
     // The site was cut off, and sent all of it an hour later: what the standby recorded came first.
     let late = run_of(1, 0, 4, 0).into_iter().map(|one| heard(one, 3_600));
@@ -357,12 +363,12 @@ fn footage_from_a_repeated_time_range_is_hidden_after_the_clock_is_set_back() {
     let expected = [(0, 10, "1#0"), (10, 20, "1#1"), (20, 30, "1#2"), (30, 36, "1#5"), (36, 46, "1#6")];
     assert_spans(&known, (0, 46), &expected);
     let conflict = RecordingOverlap { start: at(6), end: at(30), first: ledger(1), later: ledger(1) };
-    assert_eq!(conflicts(&known, at(0), at(100)), [conflict]);
+    assert_eq!(conflicts(&known, TimeRange::new(at(0), at(100))), [conflict]);
 }
 
 #[test]
 fn missing_footage_is_shown_as_restoring_until_fetched_or_unwanted() {
-    let returned = RecordedSegment { held: false, acked: true, missing: true, ..recording(2, 0, 10, 20) };
+    let returned = RecordedSegment { present: false, acked: true, missing: true, ..recording(2, 0, 10, 20) };
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 0, 10), returned, recording(3, 0, 18, 30)],
         runs: vec![run(1, 0, 10, true), run(2, 10, 20, true), run(3, 18, 30, false)],
@@ -375,8 +381,8 @@ fn missing_footage_is_shown_as_restoring_until_fetched_or_unwanted() {
 }
 
 #[test]
-fn precedence_is_held_then_tail_then_arriving_then_gone() {
-    let absent = |seq, start, end| RecordedSegment { held: false, ..recording(1, seq, start, end) };
+fn precedence_is_present_then_tail_then_arriving_then_gone() {
+    let absent = |seq, start, end| RecordedSegment { present: false, ..recording(1, seq, start, end) };
     let gone = Tombstone {
         ledger: ledger(1),
         seqs: std::iter::once(0..1).collect(),
@@ -418,7 +424,7 @@ fn a_summary_merges_and_totals_add_up() {
         now: at(30),
         ..StreamHistory::default()
     };
-    let spans = coverage_spans(&known, at(0), at(40));
+    let spans = coverage_spans(&known, TimeRange::new(at(0), at(40)));
     let stretches = summary(&spans);
     let states: Vec<_> = stretches.iter().map(|stretch| (stretch.state, stretch.spans)).collect();
     assert_eq!(states, [(CoverageState::Recorded, 2), (CoverageState::Gap, 1), (CoverageState::Future, 1)]);
@@ -428,8 +434,8 @@ fn a_summary_merges_and_totals_add_up() {
 
 fn recordings() -> impl Strategy<Value = Vec<RecordedSegment>> {
     let one = (0u8..3, 0u64..8, 0i64..200, 0i64..30, any::<bool>()).prop_map(
-        |(origin, seq, start, length, held)| RecordedSegment {
-            held,
+        |(origin, seq, start, length, present)| RecordedSegment {
+            present,
             ..recording(origin, seq, start, start + length)
         },
     );
@@ -498,7 +504,7 @@ fn seen_until(start: UnixMicros, end: UnixMicros) -> UnixMicros {
 proptest! {
     #[test]
     fn spans_tile_the_range(known in known(), from in -20i64..250, length in 0i64..250) {
-        let spans = coverage_spans(&known, at(from), at(from + length));
+        let spans = coverage_spans(&known, TimeRange::new(at(from), at(from + length)));
         prop_assert!(spans.iter().all(|span| span.start < span.end));
         prop_assert!(spans.windows(2).all(|pair| pair[0].end == pair[1].start && pair[0].what != pair[1].what));
         prop_assert_eq!(spans.first().map(|span| span.start), (length > 0).then(|| at(from)));
@@ -506,20 +512,20 @@ proptest! {
     }
 
     #[test]
-    fn all_held_footage_is_shown(known in known()) {
-        for span in coverage_spans(&known, at(0), at(250)) {
+    fn all_present_footage_is_shown(known in known()) {
+        for span in coverage_spans(&known, TimeRange::new(at(0), at(250))) {
             let covers = |start, end| start <= span.start && span.start < seen_until(start, end);
-            let held = known.recordings.iter().any(|one| one.held && covers(one.start, one.end));
+            let present = known.recordings.iter().any(|one| one.present && covers(one.start, one.end));
             let tail = known.tails.iter().any(|tail| covers(tail.start, tail.end));
             let state = span.what.state();
-            prop_assert_eq!(state == CoverageState::Recorded, held);
-            prop_assert_eq!(state == CoverageState::Tail, tail && !held);
+            prop_assert_eq!(state == CoverageState::Recorded, present);
+            prop_assert_eq!(state == CoverageState::Tail, tail && !present);
         }
     }
 
     #[test]
     fn all_shown_footage_exists(known in known()) {
-        for span in coverage_spans(&known, at(0), at(250)) {
+        for span in coverage_spans(&known, TimeRange::new(at(0), at(250))) {
             if let SpanKind::Recorded { ledger, seq: Some(seq), .. }
             | SpanKind::Arriving { ledger, seq, .. }
             | SpanKind::AtSite { ledger, seq, .. } = &span.what
@@ -538,7 +544,7 @@ proptest! {
 
     #[test]
     fn gap_entries_take_precedence_over_causes_inferred_from_runs(known in known()) {
-        for span in coverage_spans(&known, at(0), at(250)) {
+        for span in coverage_spans(&known, TimeRange::new(at(0), at(250))) {
             let gap = known.gaps.iter().any(|gap| gap.start <= span.start && span.start < gap.end);
             if gap {
                 let explained = !matches!(

@@ -9,7 +9,7 @@ use archive::{EventOrder, EventSearch, MarkSearch, VaultArchive, VaultChange};
 use proptest::prelude::*;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, UnixMicros};
+use wire::{LedgerId, TimeRange, UnixMicros};
 
 use super::search_events;
 
@@ -20,7 +20,7 @@ fn at(seconds: i64) -> UnixMicros {
 }
 
 fn within(from: i64, to: i64) -> EventSearch {
-    EventSearch::within(at(from), at(to))
+    EventSearch::within(TimeRange::new(at(from), at(to)))
 }
 
 fn opened() -> (VaultArchive, tempfile::TempDir) {

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use wire::chain::ChainHead;
 use wire::entry::Entry;
-use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, proto};
+use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, TimeRange, proto};
 
+use super::OtherArchives;
 use super::questions::{About, EventQuery, GAP_ENTRIES_MAX, SentEntry};
-use super::{OtherArchives, Period};
 use archive::{ArchiveReader, ChainedEntry, Result, better_receipt, span_of};
 
 impl OtherArchives {
@@ -20,7 +20,7 @@ impl OtherArchives {
         entry: &Entry,
     ) -> Result<Option<proto::Receipt>> {
         let ours = own.receipt(ledger, seq)?;
-        let Some(segment) = entry.segment().filter(|_| !own.holds(ledger, seq)) else { return Ok(ours) };
+        let Some(segment) = entry.segment().filter(|_| !own.is_present(ledger, seq)) else { return Ok(ours) };
         let other = self.segment(ledger, SegmentNumber(segment.number))?;
         let theirs =
             other.filter(|other| other.seq == seq && other.entry == *entry).and_then(|other| other.receipt);
@@ -33,7 +33,7 @@ impl OtherArchives {
         &self,
         own: &ArchiveReader,
         (site, stream): (&SiteId, &StreamId),
-        range: Period,
+        range: TimeRange,
     ) -> Result<Vec<ChainedEntry>> {
         // A release that knows nothing of `gaps` answers with no events.
         let query = EventQuery { stream: stream.clone(), range, kind: String::new(), limit: 0 };

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use tempfile::TempDir;
 use wire::signing::Signer;
 use wire::signing::testing::Installation;
-use wire::{Seq, UnixMicros};
+use wire::{Seq, TimeRange};
 
 use super::{ArchiveLink, OtherArchive, OtherArchives, answer};
 
-const ALWAYS: (UnixMicros, UnixMicros) = (UnixMicros(0), UnixMicros(100_000_000));
+const ALWAYS: TimeRange = TimeRange::from_micros(0, 100_000_000);
 
 fn archive_of(signer: &Signer) -> (VaultArchive, TempDir) {
     let dir = tempfile::tempdir().unwrap();

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use prost::Message;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use super::questions::{About, Entries, Question, SentEntry};
 use crate::coverage::UnseenPeriod;
@@ -20,7 +20,7 @@ pub trait ArchiveLink: Send + Sync {
 pub struct OtherArchive {
     pub node: String,
     /// Contains all of that footage.
-    pub period: (UnixMicros, UnixMicros),
+    pub period: TimeRange,
     /// If the site uploads there: since when it may not have been able to.
     pub uploads_stalled: Option<UnixMicros>,
     pub link: Box<dyn ArchiveLink>,
@@ -78,16 +78,16 @@ impl Asked {
     }
 
     /// The parts of `from..to` that can't be seen; none unless a question has failed.
-    pub(super) fn unseen(&self, (from, to): (UnixMicros, UnixMicros)) -> Vec<UnseenPeriod> {
+    pub(super) fn unseen(&self, range: TimeRange) -> Vec<UnseenPeriod> {
         let Some(why) = self.failure.get() else { return Vec::new() };
-        let (start, end) = (self.archive.period.0.max(from), self.archive.period.1.min(to));
-        let (stalled, detail) = (self.archive.uploads_stalled.unwrap_or(end), self.place(why));
+        let TimeRange { start, end } = self.archive.period.cut_to(range);
+        let stalled = self.archive.uploads_stalled.unwrap_or(end);
+        let detail = self.place(why);
         let later = UnseenPeriod {
-            start: stalled.max(start),
-            end,
+            time: TimeRange::new(stalled.max(start), end),
             detail: format!("{detail}, or still at the site"),
         };
-        let periods = [UnseenPeriod { start, end: stalled.min(end), detail }, later];
-        periods.into_iter().filter(|period| period.start < period.end).collect()
+        let earlier = UnseenPeriod { time: TimeRange::new(start, stalled.min(end)), detail };
+        [earlier, later].into_iter().filter(|period| !period.time.is_empty()).collect()
     }
 }

@@ -23,7 +23,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
-use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, TimeRange};
 
 use crate::coverage::{Losses, UnseenPeriod};
 use crate::runs::SiteRunIndex;
@@ -35,8 +35,6 @@ pub use link::{ArchiveLink, OtherArchive};
 use questions::{About, READ_BYTES_MAX, SEGMENTS_MAX};
 pub use questions::{EventQuery, answer};
 pub use typed_events::{FoundMarks, FoundPage, search_events};
-
-type Period = (UnixMicros, UnixMicros);
 
 /// An unfinished segment that has grown within this time is on its way here, and mustn't make an export up to now fail.
 const GROWING_WITHIN: Duration = Duration::from_secs(5);
@@ -109,17 +107,28 @@ impl OtherArchives {
         &self.0.losses
     }
 
-    pub fn timeline(&self, own: OwnStream<'_>, range: Period, context: TimelineContext) -> Result<Timeline> {
+    pub fn timeline(
+        &self,
+        own: OwnStream<'_>,
+        range: TimeRange,
+        context: TimelineContext,
+    ) -> Result<Timeline> {
         let context = TimelineContext { losses: self.0.losses.clone(), ..context };
         let (all, tails) =
             self.facts(own, &FactsQuery::new(own.stream, range, Detail::Segments, &context))?;
         let facts = StreamFacts::merge(all, Detail::Segments);
         self.0.standbys.lock().extend(&facts.standbys);
-        let left: Vec<_> = tails.into_iter().filter(|tail| tail.end < context.now - GROWING_WITHIN).collect();
+        let left: Vec<_> =
+            tails.into_iter().filter(|tail| tail.time.end < context.now - GROWING_WITHIN).collect();
         Ok(Timeline::of(facts, &self.unseen(range), range, context).with_gaps_filled_by(&left))
     }
 
-    pub fn overview(&self, own: OwnStream<'_>, range: Period, context: TimelineContext) -> Result<Overview> {
+    pub fn overview(
+        &self,
+        own: OwnStream<'_>,
+        range: TimeRange,
+        context: TimelineContext,
+    ) -> Result<Overview> {
         let context = TimelineContext { losses: self.0.losses.clone(), ..context };
         let mut query = FactsQuery::new(own.stream, range, Detail::Condensed, &context);
         let (mut all, _) = self.facts(own, &query)?;
@@ -143,8 +152,7 @@ impl OtherArchives {
             let facts: StreamFacts =
                 serde_json::from_slice(&answer).map_err(|error| archive.garbled(error))?;
             tails.extend(facts.unreadable_tails.iter().map(|tail| UnseenPeriod {
-                start: tail.start,
-                end: tail.end,
+                time: TimeRange::new(tail.start, tail.end),
                 detail: archive.place("has yet to complete a segment"),
             }));
             Ok::<_, ArchiveError>(facts)
@@ -155,7 +163,7 @@ impl OtherArchives {
         Ok((all, tails))
     }
 
-    fn unseen(&self, range: Period) -> Vec<UnseenPeriod> {
+    fn unseen(&self, range: TimeRange) -> Vec<UnseenPeriod> {
         self.0.archives.iter().flat_map(|archive| archive.unseen(range)).collect()
     }
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use wire::proto::entry::Kind;
-use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, SegmentNumber, SiteId, StreamId, TimeRange, proto};
 
 use crate::runs::SiteRunIndex;
 use crate::{Detail, FactsQuery, StreamFacts};
@@ -73,7 +73,7 @@ impl<T> Indexed<T> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct EventQuery {
     pub stream: StreamId,
-    pub range: (UnixMicros, UnixMicros),
+    pub range: TimeRange,
     /// What their kind begins with.
     pub kind: String,
     pub limit: usize,
@@ -121,7 +121,7 @@ pub fn answer(
             let count = if is_of_site(ledger) { SEGMENTS_MAX.min(*count) } else { 0 };
             let mut entries = Vec::new();
             for number in first.0..first.0.saturating_add(count) {
-                let Some((seq, entry)) = archive.held_segment(ledger, SegmentNumber(number))? else {
+                let Some((seq, entry)) = archive.present_segment(ledger, SegmentNumber(number))? else {
                     continue;
                 };
                 let head_before =
@@ -141,7 +141,7 @@ pub fn answer(
             anyhow::ensure!(*length <= READ_BYTES_MAX, "at most {READ_BYTES_MAX} bytes can be read at once");
             // What is read from the object store is compared with its entry.
             let known =
-                archive.held_segment(ledger, *number)?.and_then(|(_, entry)| entry.segment().cloned());
+                archive.present_segment(ledger, *number)?.and_then(|(_, entry)| entry.segment().cloned());
             let segment = known.unwrap_or(proto::Segment { number: number.0, ..proto::Segment::default() });
             archive.reader(ledger, &segment)?.range(*offset, *length)?
         }

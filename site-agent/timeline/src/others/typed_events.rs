@@ -108,11 +108,7 @@ fn ask_all<T: DeserializeOwned + Send>(
     }
     for (site, others) in sites {
         elsewhere.extend(
-            others
-                .unseen((search.from, search.to))
-                .into_iter()
-                .next()
-                .map(|period| (site.clone(), period.detail)),
+            others.unseen(search.range()).into_iter().next().map(|period| (site.clone(), period.detail)),
         );
     }
     Ok((found, elsewhere))

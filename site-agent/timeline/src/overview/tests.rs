@@ -3,7 +3,7 @@ use proptest::prelude::*;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause, RecalledKind};
-use wire::{ReplicationMode, Seq};
+use wire::{ReplicationMode, Seq, TimeRange};
 
 use super::*;
 use crate::coverage::{CoverageState, Viewpoint};
@@ -37,24 +37,24 @@ fn entry(kind: Kind) -> Entry {
     Entry::new(UnixMicros(1), kind)
 }
 
-fn period(from_s: i64, to_s: i64) -> Period {
-    (UnixMicros(from_s * S), UnixMicros(to_s * S))
+fn period(from_s: i64, to_s: i64) -> TimeRange {
+    TimeRange::from_micros(from_s * S, to_s * S)
 }
 
 fn at_site() -> TimelineContext {
     TimelineContext { now: UnixMicros(1000 * DAY_S * S), ..TimelineContext::default() }
 }
 
-fn overview_of(archive: &VaultArchive, range: Period, context: TimelineContext) -> Overview {
+fn overview_of(archive: &VaultArchive, range: TimeRange, context: TimelineContext) -> Overview {
     let runs = SiteRunIndex::of(archive, &site());
     overview(&runs, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context).unwrap()
 }
 
-fn states(spans: &[SummarySpan]) -> Vec<(Period, CoverageState, Option<GapCause>)> {
-    spans.iter().map(|span| ((span.start, span.end), span.state, span.cause)).collect()
+fn states(spans: &[SummarySpan]) -> Vec<(TimeRange, CoverageState, Option<GapCause>)> {
+    spans.iter().map(|span| (TimeRange::new(span.start, span.end), span.state, span.cause)).collect()
 }
 
-fn assert_matches_timeline(archive: &VaultArchive, range: Period) {
+fn assert_matches_timeline(archive: &VaultArchive, range: TimeRange) {
     let at_hub = TimelineContext { viewpoint: Viewpoint::Vault { late: Some("away".into()) }, ..at_site() };
     let on_demand = TimelineContext { replicate: ReplicationMode::OnDemand, ..at_hub.clone() };
     for context in [at_site(), at_hub, on_demand] {
@@ -67,7 +67,7 @@ fn assert_matches_timeline(archive: &VaultArchive, range: Period) {
     }
 }
 
-fn rows_read(archive: &VaultArchive, range: Period) -> usize {
+fn rows_read(archive: &VaultArchive, range: TimeRange) -> usize {
     read_counts::measure(|| overview_of(archive, range, at_site())).1.rows
 }
 
@@ -80,7 +80,7 @@ enum Step {
     Gap(i64, GapCause),
     Event,
     ClockJump(i64),
-    /// Deletes held entries one by one: how many to skip, and how many to delete.
+    /// Deletes present entries one by one: how many to skip, and how many to delete.
     Delete(usize, usize, GapCause),
     Damage(u64),
     DiskAway(u64),
@@ -146,7 +146,7 @@ fn play(archive: VaultArchive, run: u8, clock_s: &mut i64, step: Step) -> VaultA
         Step::Event => write(Kind::Event(proto::Event { at_us: start_s * S, ..Default::default() })),
         Step::ClockJump(by_s) => *clock_s = (start_s + by_s).max(0),
         Step::Delete(skip, count, cause) => {
-            for seq in record.held().values().skip(skip).take(count) {
+            for seq in record.present().values().skip(skip).take(count) {
                 let (ledger, of, seqs) = (ledger.clone(), ledger.clone(), RangeSet::from(seq..seq + 1));
                 submit(ArchiveChange::Free { ledger, at, of, seqs, cause });
             }
@@ -262,7 +262,7 @@ fn an_unfinished_segment_at_another_node_is_no_gap() {
     for step in [recorded.clone(), Step::Gap(10, GapCause::DiskFull), recorded] {
         present = play(present, 1, &mut clock_s, step);
     }
-    let ((start, end), range) = (period(8, 16), period(0, 30));
+    let (TimeRange { start, end }, range) = (period(8, 16), period(0, 30));
     let tail =
         UnfinishedSpan { ledger: ledger(1), segment: wire::SegmentNumber(9), start, end, fragments: vec![] };
     let link = Box::new(LinkTo(archive::ArchiveReader::clone(&earlier), vec![tail]));
@@ -375,8 +375,8 @@ fn a_gap_is_found_however_long_ago_it_began() {
         append(&archive, &ledger(1), gap((begins - length) * S, begins * S), None).unwrap();
     }
     let found = |at_s: i64| {
-        let range = (UnixMicros(at_s * S), UnixMicros(at_s * S + 1));
-        let found = archive.query(&site(), &ledger(1).stream, range.0, range.1).unwrap();
+        let range = TimeRange::from_micros(at_s * S, at_s * S + 1);
+        let found = archive.query(&site(), &ledger(1).stream, range).unwrap();
         assert!(found.is_sorted_by_key(|one| one.start));
         assert_eq!(archive.extents((&site(), &ledger(1).stream), range).unwrap().len(), found.len());
         found.len()

@@ -15,7 +15,7 @@ use serde::Serialize;
 use testbed::rig::eventually;
 use vault::Vault;
 use wire::clock::{self, WallClockState};
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use super::camera::{Camera, Hour};
 use super::history::{DAY_HOURS, History, SITE};
@@ -109,8 +109,7 @@ fn rules(history: History, site: &SiteId, prunes: bool) -> DeletionRules {
     let hold = Hold {
         site: site.clone(),
         cameras: BTreeSet::new(),
-        from: history.held().start,
-        to: history.held().end,
+        time: TimeRange::new(history.held().start, history.held().end),
         until: UnixMicros::MAX,
         reason: "a lawsuit".to_owned(),
     };

@@ -71,7 +71,7 @@ impl StoreWorld {
         for (ledger, record) in parts.vault.archive().ledgers() {
             let seen = node.seen_expired.entry(ledger.clone()).or_default();
             *seen = seen.union(&record.expired());
-            let revived = seen.difference(&record.expired()).union(&seen.intersection(&record.held()));
+            let revived = seen.difference(&record.expired()).union(&seen.intersection(&record.present()));
             if !revived.is_empty() {
                 broken.push((
                     Invariant::Indexes,

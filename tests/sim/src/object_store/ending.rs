@@ -141,7 +141,7 @@ fn describe(archive: &VaultArchive) -> Vec<String> {
     ledgers
         .map(|(ledger, record)| {
             let packs = Vec::from_iter(packs(archive, &ledger).into_iter().map(|pack| pack.id.to_string()));
-            let ranges = [record.held(), record.stored(), record.gone(), record.expired()];
+            let ranges = [record.present(), record.stored(), record.gone(), record.expired()];
             format!("{ledger}: {:?}, held, stored, gone, expired {ranges:?}, packs {packs:?}", record.head())
         })
         .collect()

@@ -276,7 +276,8 @@ fn missing_at_all_nodes(vaults: &[&Archive]) -> anyhow::Result<u64> {
     for vault in vaults {
         for (ledger, record) in vault.ledgers() {
             let records = vaults.iter().filter_map(|vault| vault.ledger(&ledger));
-            let left = records.fold(RangeSet::from(0..record.next), |left, one| left.difference(&one.held()));
+            let left =
+                records.fold(RangeSet::from(0..record.next), |left, one| left.difference(&one.present()));
             missing += vault.stored_segments(&ledger, &left, usize::MAX)?.len() as u64;
         }
     }

@@ -138,7 +138,7 @@ impl PromiseChecker {
         if is.as_ref() != Some(head) {
             return Ok(Some(format!("{ledger} entry {seq} was promised with head {head}, and is {is:?}")));
         }
-        let held = archive.holds(ledger, seq);
+        let held = archive.is_present(ledger, seq);
         if self.freed.contains(place) && held {
             return Ok(Some(format!("{ledger} entry {seq} was freed, and is held")));
         }

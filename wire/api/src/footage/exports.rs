@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use access::Sight;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::Masking;
 use super::bars::{BarSpan, SourcePeriod};
@@ -204,7 +204,7 @@ pub struct ExportSharing {
 #[derive(Clone, Copy, Debug)]
 pub struct JobPart<'a> {
     pub stream: &'a StreamId,
-    pub range: (UnixMicros, UnixMicros),
+    pub range: TimeRange,
     /// Its place among the clips.
     pub clip: Option<usize>,
     pub note: &'a str,
@@ -217,42 +217,50 @@ impl JobPart<'_> {
 }
 
 impl Job {
+    fn asked(&self) -> TimeRange {
+        TimeRange::new(self.from_us, self.to_us)
+    }
+
     pub fn parts(&self) -> impl Iterator<Item = JobPart<'_>> {
-        let range = (self.from_us, self.to_us);
+        let range = self.asked();
         let cameras = self.streams.iter().filter(|_| self.clips.is_empty());
         let clips = self.clips.iter().enumerate().filter_map(|(index, clip)| {
             let stream = self.streams.iter().find(|stream| stream.camera() == clip.camera)?;
-            Some(JobPart { stream, range: (clip.from_us, clip.to_us), clip: Some(index), note: &clip.note })
+            Some(JobPart {
+                stream,
+                range: TimeRange::new(clip.from_us, clip.to_us),
+                clip: Some(index),
+                note: &clip.note,
+            })
         });
         cameras.map(move |stream| JobPart { stream, range, clip: None, note: "" }).chain(clips)
     }
 
     /// The camera and the times of each video and still.
-    pub fn footage(&self) -> Vec<(String, (UnixMicros, UnixMicros))> {
-        let stills = self
-            .stills
-            .iter()
-            .map(|CaseStill { moment, .. }| (moment.camera.clone(), (moment.at_us, moment.at_us)));
+    pub fn footage(&self) -> Vec<(String, TimeRange)> {
+        let stills = self.stills.iter().map(|CaseStill { moment, .. }| {
+            (moment.camera.clone(), TimeRange::new(moment.at_us, moment.at_us))
+        });
         let videos = self.parts().map(|part| {
             let files = self.files.iter().filter(|file| part.has(file)).map(|file| self.footage_of(file));
-            (part.stream.camera().to_owned(), files.fold(part.range, around))
+            (part.stream.camera().to_owned(), files.fold(part.range, TimeRange::hull))
         });
         videos.chain(stills).collect()
     }
 
     /// The range around all of [`Self::footage`].
-    pub fn footage_range(&self) -> (UnixMicros, UnixMicros) {
-        self.footage().into_iter().map(|(_, range)| range).fold((self.from_us, self.to_us), around)
+    pub fn footage_range(&self) -> TimeRange {
+        self.footage().into_iter().map(|(_, range)| range).fold(self.asked(), TimeRange::hull)
     }
 
     /// The time that was asked for, and whatever the file shows before and after it.
-    pub fn footage_of(&self, file: &ExportedFile) -> (UnixMicros, UnixMicros) {
+    pub fn footage_of(&self, file: &ExportedFile) -> TimeRange {
         let asked = self.range_of(file);
         if self.masking.is_some() {
             return asked;
         }
         let from = file.from_us.or(file.times.first().map(|time| time.at_us));
-        around(asked, (from.unwrap_or(asked.0), file.to_us.unwrap_or(asked.1)))
+        asked.hull(TimeRange::new(from.unwrap_or(asked.start), file.to_us.unwrap_or(asked.end)))
     }
 
     pub fn sight(&self, camera: &str) -> Sight {
@@ -266,8 +274,8 @@ impl Job {
     }
 
     /// As it was asked for.
-    pub fn range_of(&self, file: &ExportedFile) -> (UnixMicros, UnixMicros) {
-        self.parts().find(|part| part.has(file)).map_or((self.from_us, self.to_us), |part| part.range)
+    pub fn range_of(&self, file: &ExportedFile) -> TimeRange {
+        self.parts().find(|part| part.has(file)).map_or(self.asked(), |part| part.range)
     }
 
     pub fn part_title(&self, part: &JobPart<'_>) -> String {
@@ -402,10 +410,6 @@ pub struct ExportedFile {
     /// Only of a clip.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<ClipEvents>,
-}
-
-fn around(one: (UnixMicros, UnixMicros), other: (UnixMicros, UnixMicros)) -> (UnixMicros, UnixMicros) {
-    (one.0.min(other.0), one.1.max(other.1))
 }
 
 impl ExportedFile {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::text::excerpt;
-use wire::{UnixMicros, proto};
+use wire::{TimeRange, UnixMicros, proto};
 
 /// A time whose pictures are not from the device that was known as the camera. Unix time in microseconds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -23,10 +23,11 @@ impl OtherDevicePeriod {
         Self { from_us, to_us, expected: excerpt(&other.expected), found: excerpt(&other.found) }
     }
 
-    /// In order and cut to `from..to`. Periods of the same devices that touch become one.
-    pub fn joined(mut periods: Vec<Self>, (from, to): (UnixMicros, UnixMicros)) -> Vec<Self> {
+    /// In order and cut to the range. Periods of the same devices that touch become one.
+    pub fn joined(mut periods: Vec<Self>, range: TimeRange) -> Vec<Self> {
         for one in &mut periods {
-            (one.from_us, one.to_us) = (one.from_us.max(from), one.to_us.min(to));
+            one.from_us = one.from_us.max(range.start);
+            one.to_us = one.to_us.min(range.end);
         }
         periods.retain(|one| one.from_us < one.to_us);
         periods.sort();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use crate::accounts::Accounts;
 use crate::approval::{Approval, ApprovalRequired};
@@ -164,14 +164,16 @@ impl Caller {
         let by_role = without_approval.filter_map(|grant| match grant.limits.last_minutes {
             None => Some(ALWAYS),
             Some(0) => None,
-            Some(minutes) => Some((now - Duration::from_mins(minutes.into()), now + CLOCK_AHEAD_MAX)),
+            Some(minutes) => {
+                Some(TimeRange::new(now - Duration::from_mins(minutes.into()), now + CLOCK_AHEAD_MAX))
+            }
         });
         let approved =
             self.accounts.approvals(now).filter_map(|(_, Approval { user, request, approved_by, .. })| {
                 let applies =
                     user.as_str() == self.name() && request.site == *site && request.cameras.contains(camera);
                 (applies && approved_by.is_some() && (request.export || right != Right::Export))
-                    .then_some((request.from_us, request.to_us))
+                    .then_some(TimeRange::new(request.from_us, request.to_us))
             });
         Some(Sight::of(by_role.chain(approved).collect()))
     }

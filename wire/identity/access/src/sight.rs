@@ -1,26 +1,24 @@
 //! Which times of one camera somebody may see.
 
 use serde::{Deserialize, Serialize};
-use wire::UnixMicros;
+use wire::TimeRange;
 
-type Period = (UnixMicros, UnixMicros);
-
-pub(crate) const ALWAYS: Period = (UnixMicros::MIN, UnixMicros::MAX);
+pub(crate) const ALWAYS: TimeRange = TimeRange::ALL;
 
 /// The answer of [`Caller::sight`](crate::Caller::sight). Whatever hands out pictures, sound or events needs one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sight {
     /// In order of time, and apart from each other. Live pictures need none.
-    periods: Vec<Period>,
+    periods: Vec<TimeRange>,
 }
 
 impl Sight {
-    pub(crate) fn of(mut periods: Vec<Period>) -> Self {
+    pub(crate) fn of(mut periods: Vec<TimeRange>) -> Self {
         periods.sort_unstable();
         periods.dedup_by(|next, before| {
-            let touches = next.0 <= before.1;
+            let touches = next.start <= before.end;
             if touches {
-                before.1 = before.1.max(next.1);
+                before.end = before.end.max(next.end);
             }
             touches
         });
@@ -36,32 +34,29 @@ impl Sight {
         self.periods == [ALWAYS]
     }
 
-    pub fn periods(&self) -> &[Period] {
+    pub fn periods(&self) -> &[TimeRange] {
         &self.periods
     }
 
-    pub fn covers(&self, (from, to): Period) -> bool {
-        self.periods.iter().any(|period| period.0 <= from && to <= period.1)
+    pub fn covers(&self, range: TimeRange) -> bool {
+        self.periods.iter().any(|period| period.start <= range.start && range.end <= period.end)
     }
 
     /// Without the periods that have nothing of this range.
     #[must_use]
-    pub fn around(&self, (from, to): Period) -> Self {
+    pub fn around(&self, range: TimeRange) -> Self {
         Self {
             periods: self
                 .periods
                 .iter()
                 .copied()
-                .filter(|period| period.0 <= to && from <= period.1)
+                .filter(|period| period.start <= range.end && range.start <= period.end)
                 .collect(),
         }
     }
 
     /// The parts of a range that may be seen.
-    pub fn parts_of(&self, (from, to): Period) -> impl Iterator<Item = Period> {
-        self.periods
-            .iter()
-            .map(move |period| (period.0.max(from), period.1.min(to)))
-            .filter(|part| part.0 < part.1)
+    pub fn parts_of(&self, range: TimeRange) -> impl Iterator<Item = TimeRange> {
+        self.periods.iter().filter_map(move |period| period.intersect(range))
     }
 }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use store::{Followed, Listed, Listing, Store, StoreError};
 use wire::clock::TrustedTime;
 use wire::expiry::{self, Footage};
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use super::Upkeep;
 use super::damage::{Damage, Fate, Sample, Tally};
@@ -115,7 +115,11 @@ impl Check<'_> {
 /// It may have acknowledged footage of any camera: nothing shows that a site's newest index objects are missing.
 fn is_past_retention(pack: &Listed, limits: &SiteRetention, now: TrustedTime) -> bool {
     let Some(start) = day_of(&pack.name) else { return false };
-    let footage = Footage { start, end: start + FOOTAGE_ENDS_WITHIN, other_time: None, camera_bytes: 0 };
+    let footage = Footage {
+        time: TimeRange::new(start, start + FOOTAGE_ENDS_WITHIN),
+        other_time: None,
+        camera_bytes: 0,
+    };
     let mut all = limits.cameras.values().chain([&limits.other_cameras]);
     now.is_older(pack.modified, UNNAMED_DELETED_AFTER)
         && all.all(|limits| expiry::judge(footage, (*limits).into(), [], Some(now)).is_due())

@@ -152,7 +152,7 @@ impl Tally {
         let has_copy = |damage: &&Damage| {
             damage
                 .lacking(archive)
-                .is_some_and(|(record, lacking)| lacking.difference(&record.held()).is_empty())
+                .is_some_and(|(record, lacking)| lacking.difference(&record.present()).is_empty())
         };
         let others = self.damages.iter().filter(|damage| !has_copy(damage));
         self.unfollowed + others.map(|damage| damage.lost_objects(archive)).sum::<u64>()

@@ -4,7 +4,7 @@ use archive::TombstoneDestination;
 use archive::{ArchiveChange, LedgerUpdate, StoredSegment, TOMBSTONE_SPAN_MAX, VaultArchive};
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
-use wire::{LedgerId, OriginId, RangeSet, Seq, SiteId, UnixMicros};
+use wire::{LedgerId, OriginId, RangeSet, Seq, SiteId, TimeRange, UnixMicros};
 
 /// Of one ledger in one index object. The next upload has the rest.
 const ENTRY_BYTES_MAX: usize = 1 << 20;
@@ -66,7 +66,7 @@ impl Expired<'_> {
 
     fn is_explained(&self, archive: &VaultArchive, group: &Group) -> archive::Result<bool> {
         let mut left = group.seqs.clone();
-        for found in archive.query(self.site, &self.ledger.stream, group.start, group.end)? {
+        for found in archive.query(self.site, &self.ledger.stream, TimeRange::new(group.start, group.end))? {
             if let Some(Kind::Tombstone(gone)) = found.entry.kind()
                 && !found.by_site
                 && gone.cause() == GapCause::Expired

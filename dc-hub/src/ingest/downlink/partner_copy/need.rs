@@ -51,7 +51,7 @@ impl SiteFootage {
         }
         for one in history.recordings.iter().filter(|one| is_recorders(&one.ledger)) {
             let times = micros(one.start, one.end);
-            if one.held || is_elsewhere(one) {
+            if one.present || is_elsewhere(one) {
                 footage.at_hub.insert(times);
             } else if !one.gone {
                 footage.at_site.insert(times);
@@ -150,7 +150,7 @@ mod tests {
             segment: SegmentNumber(0),
             start: at(from),
             end: at(to),
-            held: false,
+            present: false,
             damaged: false,
             away: false,
             acked: false,
@@ -175,9 +175,9 @@ mod tests {
         let recordings = vec![
             RecordedSegment { gone: true, ..own(0, 10) },
             RecordedSegment { gone: true, ..own(10, 20) },
-            RecordedSegment { held: true, ..own(20, 30) },
-            RecordedSegment { held: true, ..recording(OriginKind::Card, 30, 40) },
-            RecordedSegment { held: true, ..own(40, 50) },
+            RecordedSegment { present: true, ..own(20, 30) },
+            RecordedSegment { present: true, ..recording(OriginKind::Card, 30, 40) },
+            RecordedSegment { present: true, ..own(40, 50) },
             own(50, 60),
         ];
         let gone = vec![deleted(0, GapCause::Expired), deleted(10, GapCause::LostBeforeReplication)];

@@ -14,7 +14,8 @@ use timeline::condensed_history;
 use timeline::coverage::{RecordedSegment, SEAM_OVERLAP};
 use vault::Vault;
 use wire::{
-    LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, SiteId, StreamId, StreamPolicies, UnixMicros,
+    LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, SiteId, StreamId, StreamPolicies, TimeRange,
+    UnixMicros,
 };
 
 use super::need::{Demand, SiteDelivery, SiteFootage, micros, need, time};
@@ -65,7 +66,7 @@ impl Conditions {
 struct StreamLedgers {
     entries: u64,
     /// From the partner's first run to its last entry.
-    copy: Option<(UnixMicros, UnixMicros)>,
+    copy: Option<TimeRange>,
     /// The last entry of the site's own recorder.
     recorded_until: Option<UnixMicros>,
 }
@@ -140,14 +141,15 @@ impl Survey {
             let (kind, last) = (ledger.origin.kind(), UnixMicros(record.last_us));
             let is_copy = kind == OriginKind::Partner && self.partner.owns(record);
             let is_own = kind == OriginKind::Recorder && record.is_recorded_by_site();
-            let (copy, recorded_until) = (is_copy.then_some((record.opened(), last)), is_own.then_some(last));
+            let copy = is_copy.then_some(TimeRange::new(record.opened(), last));
+            let recorded_until = is_own.then_some(last);
             Some((ledger.stream.clone(), StreamLedgers { entries: record.next, copy, recorded_until }))
         });
         let mut streams = BTreeMap::<StreamId, StreamLedgers>::new();
         for (stream, one) in all {
             let sum = streams.entry(stream).or_default();
             sum.entries += one.entries;
-            sum.copy = sum.copy.into_iter().chain(one.copy).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+            sum.copy = sum.copy.into_iter().chain(one.copy).reduce(TimeRange::hull);
             sum.recorded_until = sum.recorded_until.max(one.recorded_until);
         }
         streams
@@ -160,7 +162,11 @@ impl Survey {
         streams: &BTreeMap<StreamId, StreamLedgers>,
         copy: &BTreeSet<LedgerId>,
     ) -> Result<()> {
-        let Some((first, last)) = streams.get(stream).and_then(|ledgers| ledgers.copy) else { return Ok(()) };
+        let Some(TimeRange { start: first, end: last }) =
+            streams.get(stream).and_then(|ledgers| ledgers.copy)
+        else {
+            return Ok(());
+        };
         // A stream that only the partner records stands in for the one that the site records.
         let of_camera = || streams.iter().filter(|(other, _)| other.camera() == stream.camera());
         let recorded = of_camera()
@@ -174,7 +180,7 @@ impl Survey {
         }
         let (archive, site) = (self.vault.archive(), &self.partner.site);
         let from = progress.decided_until.unwrap_or(first - BEFORE_RUN);
-        let range = (from - SEAM_OVERLAP - SEAM_OVERLAP, last.max(demand.now) + SLICE);
+        let range = TimeRange::new(from - SEAM_OVERLAP - SEAM_OVERLAP, last.max(demand.now) + SLICE);
         let history = condensed_history(archive, (site, stream), range)?;
         let other = (own != stream).then(|| condensed_history(archive, (site, own), range)).transpose()?;
         let is_elsewhere = |one: &RecordedSegment| {
@@ -188,7 +194,7 @@ impl Survey {
         // A segment that has just been listed may lie beside a gap that was found before.
         let need = need(&footage, &demand, from - SEAM_OVERLAP);
         let copies = || history.recordings.iter().filter(|one| copy.contains(&one.ledger));
-        let available = copies().filter(|one| !one.held && !one.gone);
+        let available = copies().filter(|one| !one.present && !one.gone);
         // All frames of a segment may have arrived at once.
         let available = available.map(|one| micros(one.start, one.end.max(UnixMicros(one.start.0 + 1))));
         progress.due = progress.due.union(&need.times.intersection(&available.collect::<RangeSet>()));
@@ -216,7 +222,7 @@ impl Survey {
 
     fn next_segments(&mut self, copy: &BTreeSet<LedgerId>) -> Result<SegmentsToFetch> {
         let (archive, before) = (self.vault.archive(), self.under_way.len());
-        self.under_way.retain(|(ledger, seq)| !archive.holds(ledger, *seq));
+        self.under_way.retain(|(ledger, seq)| !archive.is_present(ledger, *seq));
         if self.arrived_at.elapsed() >= ARRIVAL_TIMEOUT && self.under_way.len() == before {
             self.under_way.clear();
         }
@@ -236,8 +242,8 @@ impl Survey {
             };
             let (from, to) = (time(range.start).max(time(range.end) - SLICE), time(range.end));
             progress.due.remove(micros(from, to));
-            for one in archive.query(&self.partner.site, stream, from, to)? {
-                if copy.contains(&one.ledger) && one.entry.segment().is_some() && !one.held && !one.gone {
+            for one in archive.query(&self.partner.site, stream, TimeRange::new(from, to))? {
+                if copy.contains(&one.ledger) && one.entry.segment().is_some() && !one.present && !one.gone {
                     wanted.entry(one.ledger.clone()).or_default().insert_one(one.seq.0);
                     self.under_way.insert((one.ledger, one.seq));
                 }
@@ -252,7 +258,7 @@ impl Survey {
 fn around_events(archive: &ArchiveReader, site: &SiteId, camera: &str, times: &RangeSet) -> Result<RangeSet> {
     let mut around = RangeSet::new();
     let Some((first, last)) = times.first().zip(times.iter().next_back()) else { return Ok(around) };
-    let all = EventSearch::within(time(first) - MARGIN, time(last.end) + MARGIN);
+    let all = EventSearch::within(TimeRange::new(time(first) - MARGIN, time(last.end) + MARGIN));
     let mut search = EventSearch { cameras: vec![camera.to_owned()], ..all };
     loop {
         let events = archive.search_events(site, &search)?;

@@ -11,7 +11,7 @@ use playback::export::{Export, Selection, export_range};
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::signing::testing::Installation;
-use wire::{SegmentNumber, proto};
+use wire::{SegmentNumber, TimeRange, proto};
 
 use super::*;
 use crate::fixtures::{agent, enter, enter_segment, parts};
@@ -49,7 +49,7 @@ async fn rescued(dir: &Path) -> Vault {
 fn export(vault: &Vault) -> Report {
     let (site, stream, mut file) = (site(), ledger(1).stream, Vec::new());
     let footage = StreamFootage::new(vault.archive(), &NoUnfinishedSegments, &site, &stream);
-    export_range(&footage, (UnixMicros(0), UnixMicros(40_000_000)), &mut file).unwrap();
+    export_range(&footage, TimeRange::from_micros(0, 40_000_000), &mut file).unwrap();
     let report = verify_export(file.as_slice());
     assert!(report.ok && report.frames as u64 == 5 * SEGMENTS, "{report:?}");
     report
@@ -85,7 +85,7 @@ async fn the_entries_of_a_site_that_returns_get_their_files_back() {
     let vault = open(dir.path());
     for number in 1..SEGMENTS {
         enter_segment(&vault, number).await;
-        assert!(vault.archive().holds(&ledger(1), Seq(number)));
+        assert!(vault.archive().is_present(&ledger(1), Seq(number)));
     }
     assert_eq!(salvaged(&vault), 0);
     is_single(dir.path(), vault);
@@ -119,7 +119,7 @@ async fn while_both_are_here_an_export_takes_the_original() {
     archive.submit(change).await.unwrap();
     let needless =
         vault.blocking(move |_| archive.return_rescued_files((&site(), &stream), start)).await.unwrap();
-    assert!(matches!(&needless[..], [(copy, seq)] if vault.archive().holds(copy, *seq)));
+    assert!(matches!(&needless[..], [(copy, seq)] if vault.archive().is_present(copy, *seq)));
     assert_eq!(salvaged(&vault), 2);
 }
 
@@ -143,7 +143,7 @@ async fn an_export_that_is_under_way_when_the_site_returns_lacks_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let (vault, site, stream) = (rescued(dir.path()).await, site(), ledger(1).stream);
     let footage = StreamFootage::new(vault.archive(), &NoUnfinishedSegments, &site, &stream);
-    let selection = Selection::make(&footage, (UnixMicros(0), UnixMicros(40_000_000)), None).unwrap();
+    let selection = Selection::make(&footage, TimeRange::from_micros(0, 40_000_000), None).unwrap();
     let plan = selection.plan(&footage, false).unwrap();
     for number in 1..SEGMENTS {
         enter_segment(&vault, number).await;

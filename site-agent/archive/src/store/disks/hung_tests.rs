@@ -3,7 +3,7 @@
 use std::fs::{self, OpenOptions};
 
 use wire::proto::entry::Kind;
-use wire::{LedgerId, SegmentNumber, UnixMicros};
+use wire::{LedgerId, SegmentNumber, TimeRange, UnixMicros};
 
 use super::FIRST;
 use super::tests::{Scene, checks, on_second, why};
@@ -21,8 +21,9 @@ fn try_at_once(checks: &mut DiskChecks) {
 /// The segment is whole and on the first disk, and the second disk is back without any file of it.
 fn assert_recorded_once(scene: &Scene, archive: &VaultArchive, ledger: &LedgerId) {
     assert_eq!(archive.disks().in_use().len(), 2);
-    let entered = archive.query(&site(), &ledger.stream, UnixMicros(0), UnixMicros::MAX).unwrap();
-    assert!(matches!(entered.as_slice(), [one] if one.held), "{entered:?}");
+    let entered =
+        archive.query(&site(), &ledger.stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX)).unwrap();
+    assert!(matches!(entered.as_slice(), [one] if one.present), "{entered:?}");
     assert_eq!(archive.disk_number(ledger, NUMBER).unwrap(), FIRST);
     let file = archive.segment_path(ledger, NUMBER).unwrap();
     assert_eq!(fs::read(file).unwrap(), segment(ledger, 0).0.concat());

@@ -85,7 +85,7 @@ impl ArchiveReader {
     /// segments of the size that they had so far.
     pub fn recordable_bytes(&self, reserve: u64) -> u64 {
         let sizes =
-            |(bytes, count), record: &LedgerRecord| (bytes + record.bytes, count + record.held().len());
+            |(bytes, count), record: &LedgerRecord| (bytes + record.bytes, count + record.present().len());
         let (bytes, count) = self.inner.ledgers.read().values().fold((0, 0), sizes);
         let segment_bytes = bytes.checked_div(count).filter(|bytes| *bytes > 0);
         let on_disk = |disk: &Arc<Disk>| {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros};
+use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, TimeRange, UnixMicros};
 
 use super::identity::FILE;
 use super::watcher::DiskChecks;
@@ -104,8 +104,8 @@ pub(super) fn on_second(scene: &Scene, archive: &VaultArchive) -> LedgerId {
     (1..99).map(ledger).find(is).unwrap()
 }
 
-fn held(archive: &VaultArchive) -> u64 {
-    archive.ledgers().iter().map(|(_, record)| record.held().len()).sum()
+fn present(archive: &VaultArchive) -> u64 {
+    archive.ledgers().iter().map(|(_, record)| record.present().len()).sum()
 }
 
 pub(super) fn why(archive: &VaultArchive, dir: &Path) -> String {
@@ -151,12 +151,12 @@ fn a_temporarily_missing_disk_loses_no_footage() {
     let lost = ledger(theirs[0]);
     let mut checks = checks(&archive);
     checks.run_once().unwrap();
-    assert_eq!(held(&archive), u64::from(RUNS) * 2);
+    assert_eq!(present(&archive), u64::from(RUNS) * 2);
 
     scene.mv("second", "unplugged");
     checks.run_once().unwrap();
     let away = theirs.len() as u64 * 2;
-    assert_eq!(held(&archive), u64::from(RUNS) * 2 - away);
+    assert_eq!(present(&archive), u64::from(RUNS) * 2 - away);
     assert_eq!(archive.damaged(None, 99).unwrap().len() as u64, away, "wanted from the other side");
     assert_eq!(archive.damage_counts().wanted, 0, "and no damage");
     assert!(archive.stored_bytes() < bytes && archive.poisoned().is_none());
@@ -181,7 +181,7 @@ fn a_temporarily_missing_disk_loses_no_footage() {
     checks.trouble.clear(); // it is not tried again at once
     checks.run_once().unwrap();
     let record = archive.ledger(&lost).unwrap();
-    assert_eq!((record.held(), record.damaged_ranges.len()), (RangeSet::from(0..4), 0));
+    assert_eq!((record.present(), record.damaged_ranges.len()), (RangeSet::from(0..4), 0));
     assert!(
         archive.disks().in_use().len() == 3 && archive.ledgers().iter().all(|(_, one)| one.away().is_empty())
     );
@@ -205,12 +205,12 @@ fn segments_received_again_are_not_stored_twice() {
     let file = archive.incoming_path(&lost, SegmentNumber(0), 1).unwrap();
     fs::write(&file, parts.concat()).unwrap();
     archive.submit_blocking(ArchiveChange::Bytes { ledger: lost.clone(), seq: Seq(0), file }).unwrap();
-    assert!(archive.holds(&lost, Seq(0)) && !archive.holds(&lost, Seq(1)));
+    assert!(archive.is_present(&lost, Seq(0)) && !archive.is_present(&lost, Seq(1)));
     assert_eq!(archive.ledger(&lost).unwrap().away(), RangeSet::from(1..2));
     scene.mv("unplugged", "second");
     checks.trouble.clear();
     checks.run_once().unwrap();
-    assert!(archive.holds(&lost, Seq(1)) && old.is_file());
+    assert!(archive.is_present(&lost, Seq(1)) && old.is_file());
     assert_eq!(archive.delete_freed_files(9).unwrap(), 1);
     assert!(!old.exists() && archive.segment_path(&lost, SegmentNumber(0)).unwrap().is_file());
     assert_eq!(archive.delete_freed_files(9).unwrap(), 0);
@@ -297,10 +297,11 @@ fn an_open_segment_is_recovered_when_its_disk_returns() {
     scene.mv("unplugged", "second");
     checks.trouble.clear();
     checks.run_once().unwrap();
-    let entered: Vec<_> = archive.query(&site(), &ledger.stream, UnixMicros(0), UnixMicros::MAX).unwrap();
+    let entered: Vec<_> =
+        archive.query(&site(), &ledger.stream, TimeRange::new(UnixMicros(0), UnixMicros::MAX)).unwrap();
     let [one] = entered.as_slice() else { panic!("{entered:?}") };
     let from = one.entry.segment().unwrap().recovered_from.as_ref().unwrap();
-    assert!(one.held && from.origin == ledger.origin.0.as_slice());
+    assert!(one.present && from.origin == ledger.origin.0.as_slice());
     assert_eq!(one.entry.segment().unwrap().fragments.len(), 2);
 }
 
@@ -326,7 +327,7 @@ fn a_lost_index_or_first_disk_is_rebuilt_from_the_remaining_disks() {
         archive.recover_unindexed_files(&SiteId::new("shop-1").unwrap(), false).unwrap()
             <= u64::from(RUNS) * 2
     );
-    assert!(held(&archive) > 0 && on_first > 0);
+    assert!(present(&archive) > 0 && on_first > 0);
 }
 
 #[test]
@@ -353,9 +354,9 @@ fn a_disk_missing_during_an_index_rebuild_is_indexed_when_it_returns() {
         receipts: vec![],
     };
     archive.submit_blocking(change).unwrap();
-    let before = held(&archive);
+    let before = present(&archive);
     scene.mv("unplugged", "second");
     checks(&archive).run_once().unwrap();
-    assert!(archive.holds(&recalled, Seq(0)) && archive.holds(&recalled, Seq(1)));
-    assert_eq!(held(&archive), before + theirs.len() as u64 * 2, "the others under new names");
+    assert!(archive.is_present(&recalled, Seq(0)) && archive.is_present(&recalled, Seq(1)));
+    assert_eq!(present(&archive), before + theirs.len() as u64 * 2, "the others under new names");
 }

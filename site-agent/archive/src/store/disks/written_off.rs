@@ -213,12 +213,12 @@ mod tests {
         checks.trouble.clear();
         checks.run_once().unwrap();
         record_as_lost(&archive, OWN, &placed, GapCause::Corrupt).unwrap();
-        assert!(archive.holds(&ledger, Seq(0)));
+        assert!(archive.is_present(&ledger, Seq(0)));
         assert_eq!(archive.delete_freed_files(9).unwrap(), 0);
     }
 
     #[test]
-    fn a_segment_that_was_unreadable_because_its_disk_had_failed_is_held_again() {
+    fn a_segment_that_was_unreadable_because_its_disk_had_failed_is_present_again() {
         let scene = Scene::new();
         let archive = scene.open_at(&["second"]);
         let ledger = on_second(&scene, &archive);
@@ -236,7 +236,7 @@ mod tests {
         checks.trouble.clear();
         checks.run_once().unwrap();
         record_as_lost(&archive, OWN, &placed, GapCause::Corrupt).unwrap();
-        assert!(archive.holds(&ledger, Seq(0)));
+        assert!(archive.is_present(&ledger, Seq(0)));
     }
 
     #[test]
@@ -249,13 +249,13 @@ mod tests {
         checks.trouble.clear();
         checks.run_once().unwrap();
         assert!(why(&archive, &second).contains("written off"), "{}", why(&archive, &second));
-        assert!(!archive.holds(&ledger, Seq(0)));
+        assert!(!archive.is_present(&ledger, Seq(0)));
         drop((checks, archive));
         let archive = scene.open_at(&["second"]);
         assert!(archive.disks().is_written_off(before), "a restart forgets nothing");
         let mut checks = super::super::tests::checks(&archive);
         checks.run_once().unwrap();
-        assert!(archive.disks().in_use().len() == 1 && !archive.holds(&ledger, Seq(0)));
+        assert!(archive.disks().in_use().len() == 1 && !archive.is_present(&ledger, Seq(0)));
 
         fs::remove_dir_all(&second).unwrap();
         fs::create_dir(&second).unwrap();

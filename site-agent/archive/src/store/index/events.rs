@@ -4,7 +4,7 @@ use std::ops::{Range, RangeInclusive};
 
 use api::events::{EventId, TypedEvent};
 use rocksdb::ReadOptions;
-use wire::{RangeSet, SiteId, UnixMicros};
+use wire::{RangeSet, SiteId, TimeRange, UnixMicros};
 
 use super::keys::number;
 use super::{Batch, Index};
@@ -54,7 +54,7 @@ impl EventKeys {
         self.key(EVENT, &[time(start), id.0.to_be_bytes()].concat())
     }
 
-    pub(crate) fn events(&self, starts: Range<UnixMicros>) -> Keys {
+    pub(crate) fn events(&self, starts: TimeRange) -> Keys {
         self.key(EVENT, &time(starts.start))..self.key(EVENT, &time(starts.end))
     }
 
@@ -63,7 +63,7 @@ impl EventKeys {
     }
 
     /// Of all events that start at these times.
-    pub(crate) fn all_fields(&self, starts: Range<UnixMicros>) -> Keys {
+    pub(crate) fn all_fields(&self, starts: TimeRange) -> Keys {
         self.key(FIELDS, &time(starts.start))..self.key(FIELDS, &time(starts.end))
     }
 
@@ -71,7 +71,7 @@ impl EventKeys {
         self.key(FIELD_RANGES, &hour.0.to_be_bytes())
     }
 
-    pub(crate) fn all_field_ranges(&self, starts: &Range<UnixMicros>) -> Keys {
+    pub(crate) fn all_field_ranges(&self, starts: TimeRange) -> Keys {
         self.hours(FIELD_RANGES, starts)
     }
 
@@ -93,12 +93,12 @@ impl EventKeys {
     }
 
     /// Of the records of an event that begin at these times.
-    pub(crate) fn places(&self, row: &EventRow<'_>, from: Range<UnixMicros>) -> Keys {
+    pub(crate) fn places(&self, row: &EventRow<'_>, from: TimeRange) -> Keys {
         self.place(row.start, row.id, from.start)..self.place(row.start, row.id, from.end)
     }
 
     /// Of all events that start at these times.
-    pub(crate) fn all_places(&self, starts: Range<UnixMicros>) -> Keys {
+    pub(crate) fn all_places(&self, starts: TimeRange) -> Keys {
         self.key(PLACE, &time(starts.start))..self.key(PLACE, &time(starts.end))
     }
 
@@ -107,7 +107,7 @@ impl EventKeys {
     }
 
     /// Of the hours in which events with these starts are.
-    pub(crate) fn summaries(&self, starts: &Range<UnixMicros>) -> Keys {
+    pub(crate) fn summaries(&self, starts: TimeRange) -> Keys {
         self.hours(SUMMARY, starts)
     }
 
@@ -115,7 +115,7 @@ impl EventKeys {
         self.key(TEXT_PAGE, &[hour.0.to_be_bytes(), page.to_be_bytes()].concat())
     }
 
-    pub(crate) fn text_pages(&self, starts: &Range<UnixMicros>) -> Keys {
+    pub(crate) fn text_pages(&self, starts: TimeRange) -> Keys {
         self.hours(TEXT_PAGE, starts)
     }
 
@@ -140,7 +140,7 @@ impl EventKeys {
         EventRow::decode(start, id, value).ok_or_else(|| damaged_row(key))
     }
 
-    fn hours(&self, letter: u8, starts: &Range<UnixMicros>) -> Keys {
+    fn hours(&self, letter: u8, starts: TimeRange) -> Keys {
         let last = Hour::of(UnixMicros(starts.end.0.saturating_sub(1)));
         self.key(letter, &Hour::of(starts.start).0.to_be_bytes())
             ..self.key(letter, &(last.0 + 1).to_be_bytes())

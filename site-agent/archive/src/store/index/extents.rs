@@ -2,7 +2,7 @@
 
 use prost::Message;
 use rocksdb::ReadOptions;
-use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::{Batch, Index, long_entries, ordered, time_prefix};
 use crate::store::extent::{Extent, ExtentKind, LENGTH_MAX};
@@ -30,21 +30,21 @@ impl Index {
     pub(crate) fn extents(
         &self,
         (site, stream): (&SiteId, &StreamId),
-        (from, to): (UnixMicros, UnixMicros),
+        range: TimeRange,
     ) -> Result<Vec<(OriginId, Extent)>> {
         let mut options = ReadOptions::default();
-        options.set_iterate_upper_bound(time_key(site, stream, u8::MAX, to));
+        options.set_iterate_upper_bound(time_key(site, stream, u8::MAX, range.end));
         let mut rows = self.db.raw_iterator_cf_opt(self.family("meta"), options);
         let mut found = Vec::new();
-        for (magnitude, earliest) in long_entries::earliest_starts(from).skip(magnitude_min().into()) {
-            let end = time_key(site, stream, magnitude, to);
+        for (magnitude, earliest) in long_entries::earliest_starts(range.start).skip(magnitude_min().into()) {
+            let end = time_key(site, stream, magnitude, range.end);
             rows.seek(time_key(site, stream, magnitude, earliest));
             while let Some((key, value)) = rows.item().filter(|(key, _)| *key < end.as_slice()) {
                 read_counts::row_read();
                 let origin = key.get(end.len()..end.len() + 16).and_then(|id| OriginId::from_bytes(id).ok());
                 let damaged = || ArchiveError::Damaged("an extent".into(), format!("key {key:02x?}"));
                 let (origin, extent) = origin.zip(Extent::decode(value).ok()).ok_or_else(damaged)?;
-                if extent.end() > from || extent.start() >= from {
+                if extent.end() > range.start || extent.start() >= range.start {
                     found.push((origin, extent));
                 }
                 rows.next();

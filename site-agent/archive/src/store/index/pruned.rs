@@ -2,7 +2,7 @@
 
 use prost::Message;
 use rocksdb::{ReadOptions, WaitForCompactOptions};
-use wire::{LedgerId, Seq, SiteId};
+use wire::{LedgerId, Seq, SiteId, TimeRange};
 
 use super::keys::{entry_key, ledger_key, number_key};
 use super::{Batch, Index, time_key};
@@ -67,7 +67,7 @@ impl Batch {
         if let Some(number) = entry.number {
             self.delete("numbers", number_key(ledger, number));
         }
-        if let Some((start, end)) = entry.span {
+        if let Some(TimeRange { start, end }) = entry.span {
             self.delete("times", time_key(site, (ledger, seq), start, end));
             self.remove_receipt(ledger, seq);
         }

@@ -50,7 +50,8 @@ impl ChangeGroup<'_> {
         it.record.in_store.next = it.record.in_store.next.max(update.next());
         let pruned = it.record.pruned();
         // Between deleted segments they stay gone, which keeps the number of ranges low.
-        let gone = it.record.gone().union(&RangeSet::from_proto(&update.gone)).difference(&it.record.held());
+        let gone =
+            it.record.gone().union(&RangeSet::from_proto(&update.gone)).difference(&it.record.present());
         let known = RangeSet::from(0..it.record.in_store.next);
         self.expire(&mut it, &RangeSet::from_proto(&update.expired).intersection(&known))?;
         let lost = self.take_packs(&mut it, update)?;
@@ -224,11 +225,11 @@ impl ChangeGroup<'_> {
 
     /// Returns what wasn't stored before.
     fn store(&mut self, it: &mut Updating, seqs: &RangeSet) -> Result<RangeSet> {
-        let (held, damaged, away) = (it.record.held(), it.record.damaged(), it.record.away());
+        let (present, damaged, away) = (it.record.present(), it.record.damaged(), it.record.away());
         let new = it.record.mark_stored(seqs);
         for (seq, number, bytes) in self.segments(it, &new)? {
             it.record.in_store.stored_bytes += bytes;
-            if !held.contains(seq) {
+            if !present.contains(seq) {
                 it.record.bytes += bytes;
                 it.record.in_store.evicted_bytes += bytes;
             }
@@ -259,7 +260,7 @@ impl ChangeGroup<'_> {
         for (seq, segment, bytes) in self.segments(it, &lost)? {
             it.forget_bytes(
                 bytes,
-                Counted { held: evicted.contains(seq), stored: true, evicted: evicted.contains(seq) },
+                Counted { present: evicted.contains(seq), stored: true, evicted: evicted.contains(seq) },
             );
             if evicted.contains(seq) {
                 self.events.push(ArchiveEvent::Damaged { ledger: it.ledger.clone(), seq: Seq(seq), segment });
@@ -274,11 +275,11 @@ impl ChangeGroup<'_> {
             return Ok(());
         }
         let record = &it.record;
-        let (held, stored, evicted) = (record.held(), record.stored(), record.evicted());
+        let (present, stored, evicted) = (record.present(), record.stored(), record.evicted());
         let (with_file, away) = (record.local().union(&record.damaged()), record.away());
-        for (seq, number, bytes) in self.segments(it, &seqs.intersection(&held.union(&with_file)))? {
+        for (seq, number, bytes) in self.segments(it, &seqs.intersection(&present.union(&with_file)))? {
             let counted = Counted {
-                held: held.contains(seq),
+                present: present.contains(seq),
                 stored: stored.contains(seq),
                 evicted: evicted.contains(seq),
             };
@@ -312,7 +313,7 @@ impl ChangeGroup<'_> {
 
 /// The sums that a segment leaves.
 struct Counted {
-    held: bool,
+    present: bool,
     stored: bool,
     evicted: bool,
 }
@@ -324,9 +325,9 @@ impl Updating {
     }
 
     fn forget_bytes(&mut self, bytes: u64, counted: Counted) {
-        let LedgerRecord { bytes: held, in_store, .. } = &mut self.record;
+        let LedgerRecord { bytes: present, in_store, .. } = &mut self.record;
         let sums = [
-            (held, counted.held),
+            (present, counted.present),
             (&mut in_store.stored_bytes, counted.stored),
             (&mut in_store.evicted_bytes, counted.evicted),
         ];

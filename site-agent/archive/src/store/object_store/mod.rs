@@ -1,6 +1,6 @@
 //! What an archive knows about the object store behind a hub. `docs/design/store.md` gives the reasons.
 //!
-//! Footage in the store is held like any other, whether or not this node has a file of it. The archive never talks to the store: it
+//! Footage in the store is present like any other, whether or not this node has a file of it. The archive never talks to the store: it
 //! is given what index objects say ([`super::LedgerUpdate`]), and a [`PackReader`].
 
 mod apply;

@@ -4,10 +4,9 @@
 //! counts as stored, and are forgotten at a restart.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, TimeRange};
 
 use crate::store::{ArchiveReader, LedgerRecord, Result, StoredEntry};
 
@@ -43,14 +42,18 @@ impl ArchiveReader {
 
     /// Whether a copy of this segment would be of no use here.
     pub fn has_enough_of(&self, ledger: &LedgerId, seq: Seq) -> bool {
-        if self.pinned(ledger).contains(seq.0) { self.has_file(ledger, seq) } else { self.holds(ledger, seq) }
+        if self.pinned(ledger).contains(seq.0) {
+            self.has_file(ledger, seq)
+        } else {
+            self.is_present(ledger, seq)
+        }
     }
 
     /// The footage in `time` that some machine has deleted. `entries` are all of the stream in that time.
     pub fn deleted_somewhere(
         &self,
         (site, stream): (&SiteId, &StreamId),
-        time: Range<UnixMicros>,
+        time: TimeRange,
         entries: &[StoredEntry],
     ) -> Result<BTreeMap<LedgerId, RangeSet>> {
         let pruned = self.pruned_deletions(site, stream, time)?;

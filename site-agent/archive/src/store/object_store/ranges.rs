@@ -18,7 +18,7 @@ impl LedgerRecord {
         RangeSet::from_proto(&self.in_store.stored_ranges)
     }
 
-    /// Entries that are held, but must not be acknowledged to a site before they are stored. What was held before the hub had a store
+    /// Entries that are present, but must not be acknowledged to a site before they are stored. What was present before the hub had a store
     /// isn't among them.
     pub fn received(&self) -> RangeSet {
         RangeSet::from_proto(&self.in_store.received_ranges)
@@ -26,7 +26,7 @@ impl LedgerRecord {
 
     /// Entries that may be acknowledged to a site.
     pub fn durable(&self) -> RangeSet {
-        self.held().difference(&self.received())
+        self.present().difference(&self.received())
     }
 
     /// What a site needn't keep. Footage can expire before a node learns that it was stored, and is never durable there.
@@ -41,7 +41,7 @@ impl LedgerRecord {
 
     /// Entries whose footage is on this machine's disks.
     pub fn local(&self) -> RangeSet {
-        self.held().difference(&self.evicted())
+        self.present().difference(&self.evicted())
     }
 
     /// Entries whose footage the hub has deleted from the store, for good.
@@ -49,7 +49,7 @@ impl LedgerRecord {
         RangeSet::from_proto(&self.in_store.expired_ranges)
     }
 
-    /// The size of the footage that is held and not stored.
+    /// The size of the footage that is present and not stored.
     pub fn pending_bytes(&self) -> u64 {
         self.bytes.saturating_sub(self.in_store.stored_bytes)
     }
@@ -82,24 +82,24 @@ impl LedgerRecord {
 
     /// Another node's pruned range has taken their place in the store, so they lie before `in_store.next`.
     fn holds_what_others_pruned(&self) -> bool {
-        let unstored = self.held().difference(&self.stored()).difference(&self.expired());
+        let unstored = self.present().difference(&self.stored()).difference(&self.expired());
         !unstored.intersection(&RangeSet::from_proto(&self.in_store.gone_ranges)).is_empty()
     }
 
-    /// Follows each change once the hub has a store: what wasn't held before waits for the store.
-    pub fn note_arrivals(&mut self, held_before: &RangeSet) {
-        let held = self.held();
-        let waiting = self.received().union(&held.difference(held_before));
-        self.in_store.received_ranges = waiting.intersection(&held).difference(&self.stored()).to_proto();
+    /// Follows each change once the hub has a store: what wasn't present before waits for the store.
+    pub fn note_arrivals(&mut self, present_before: &RangeSet) {
+        let present = self.present();
+        let waiting = self.received().union(&present.difference(present_before));
+        self.in_store.received_ranges = waiting.intersection(&present).difference(&self.stored()).to_proto();
     }
 
     /// These are in the store. Returns those that weren't stored before. What has expired stays so.
     pub fn mark_stored(&mut self, seqs: &RangeSet) -> RangeSet {
         let new = seqs.difference(&self.stored()).difference(&self.expired());
-        let without_file = new.difference(&self.held());
+        let without_file = new.difference(&self.present());
         add(&mut self.in_store.evicted_ranges, &without_file);
         add(&mut self.in_store.stored_ranges, &new);
-        add(&mut self.held_ranges, &new);
+        add(&mut self.present_ranges, &new);
         remove(&mut self.in_store.received_ranges, &new);
         remove(&mut self.gone_ranges, &new);
         self.undamage(&new);
@@ -112,7 +112,7 @@ impl LedgerRecord {
         let without_file = lost.intersection(&self.evicted());
         remove(&mut self.in_store.stored_ranges, &lost);
         remove(&mut self.in_store.evicted_ranges, &lost);
-        remove(&mut self.held_ranges, &without_file);
+        remove(&mut self.present_ranges, &without_file);
         add(&mut self.damaged_ranges, &without_file);
         add(&mut self.in_store.received_ranges, &lost.difference(&without_file));
         lost

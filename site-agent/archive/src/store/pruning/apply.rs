@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use wire::entry::EntryError;
 use wire::proto::GapCause;
-use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
+use wire::{LedgerId, RangeSet, Seq, SiteId, TimeRange, UnixMicros};
 
 use crate::store::change_group::ChangeGroup;
 use crate::store::extent::{Extent, ExtentKind};
@@ -34,7 +34,7 @@ impl ChangeGroup<'_> {
     pub(in crate::store) fn prune(&mut self, ledger: LedgerId, prunable: Prunable) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         let (site, seqs, index) = (record.site()?, prunable.seqs(), &self.inner.index);
-        let gone = record.gone().difference(&record.held()).difference(&record.damaged());
+        let gone = record.gone().difference(&record.present()).difference(&record.damaged());
         let mut is_needed = self.accepted.changed.contains_key(&ledger)
             || !record.pruned().intersection(&seqs.clone().into()).is_empty();
         for entry in &prunable.entries {
@@ -47,9 +47,10 @@ impl ChangeGroup<'_> {
             return Ok(());
         }
         let spans = prunable.entries.iter().filter_map(|entry| entry.piece.span());
-        let span = spans.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)));
+        let span = spans.reduce(TimeRange::hull);
         // A little more, for the deletion that ends where these entries begin.
-        let around = span.map(|(from, to)| (from - Duration::from_micros(1), to + Duration::from_micros(1)));
+        let margin = Duration::from_micros(1);
+        let around = span.map(|span| TimeRange::new(span.start - margin, span.end + margin));
         let extents = around
             .map(|range| index.extents((&site, &ledger.stream), range))
             .transpose()?

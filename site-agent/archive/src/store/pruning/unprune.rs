@@ -37,7 +37,7 @@ impl ChangeGroup<'_> {
         self.save(ledger, record)
     }
 
-    /// Enters those of the entries that are pruned. Segments stay gone, the others are held. It must be the first to change the
+    /// Enters those of the entries that are pruned. Segments stay gone, the others are present. It must be the first to change the
     /// ledger's pruned ranges in a commit, or else it fails with [`ArchiveError::OutOfOrder`].
     pub(in crate::store) fn unprune(
         &mut self,
@@ -99,7 +99,7 @@ impl ChangeGroup<'_> {
                     Some(segment) => {
                         self.numbers.insert((ledger.clone(), SegmentNumber(segment.number)));
                     }
-                    None => record.hold(seq),
+                    None => record.mark_present(seq),
                 }
                 self.batch.put_entry(site, ledger, seq, heads[at(seq.0) + 1], entry);
                 if let Some(extent) = extents.add(seq, entry) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use wire::{RangeSet, UnixMicros};
+use wire::{RangeSet, TimeRange, UnixMicros};
 
 use crate::events::{EventExpiry, EventOrder, Hour};
 use crate::store::index::events::IndexedCamera;
@@ -15,7 +15,7 @@ impl ArchiveReader {
 
     /// The start of the first hour with events.
     pub fn events_begin(&self, camera: &IndexedCamera) -> Result<Option<UnixMicros>> {
-        let (keys, mut first) = (camera.keys.summaries(&(UnixMicros::MIN..UnixMicros::MAX)), None);
+        let (keys, mut first) = (camera.keys.summaries(TimeRange::ALL), None);
         self.inner.index.scan_event_rows(keys, EventOrder::Oldest, |key, _| {
             first = Some(camera.keys.hour_in(key).time().start);
             Ok(false)
@@ -35,7 +35,7 @@ impl ArchiveReader {
         for range in times.iter() {
             let mut from = at(range.start);
             while found.len() < most {
-                let (keys, mut hour) = (camera.keys.events(from..at(range.end)), None);
+                let (keys, mut hour) = (camera.keys.events(TimeRange::new(from, at(range.end))), None);
                 self.inner.index.scan_event_rows(keys, EventOrder::Oldest, |key, value| {
                     let row = camera.keys.row(key, value)?;
                     hour = (row.time().end <= range.end).then(|| Hour::of(row.start));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::events::{Area, Cells, EventMark};
 use wire::proto::RecalledKind;
-use wire::{RangeSet, Seq, UnixMicros};
+use wire::{RangeSet, Seq, TimeRange, UnixMicros};
 
 use super::*;
 use crate::events::{EventOrder, EventSearch, MarkSearch};
@@ -20,7 +20,7 @@ fn at(seconds: i64) -> UnixMicros {
 }
 
 fn within(from: i64, to: i64) -> EventSearch {
-    EventSearch::within(at(from), at(to))
+    EventSearch::within(TimeRange::new(at(from), at(to)))
 }
 
 fn opened() -> (VaultArchive, tempfile::TempDir) {

@@ -136,7 +136,7 @@ impl Rows<'_> {
         }
         let places = self.all(keys.all_places(hour.time()))?.into_keys();
         deleted.extend(places.filter(|key| gone.contains(&keys.event_in(key).1)));
-        deleted.extend(self.all(keys.text_pages(&hour.time()))?.into_keys());
+        deleted.extend(self.all(keys.text_pages(hour.time()))?.into_keys());
         self.changed.extend(deleted.into_iter().map(|key| (key, None)));
         let mut fields = self.all(keys.all_fields(hour.time()))?;
         self.changed.extend((!fields.is_empty()).then(|| (keys.field_ranges(hour), None)));

@@ -35,8 +35,8 @@ impl ChangeGroup<'_> {
                 self.save(ledger, record)
             }
             VaultChange::OpenCopy { ledger, about } => self.open_copy(ledger, &about),
-            VaultChange::AtOtherNode { ledger, node, held, deleted } => {
-                self.note_other_node(ledger, node, &held, &deleted)
+            VaultChange::AtOtherNode { ledger, node, present, deleted } => {
+                self.note_other_node(ledger, node, &present, &deleted)
             }
             VaultChange::ReceivedEarlier { ledger, first, times } => {
                 self.backdate_arrival(ledger, first, &times)
@@ -134,7 +134,7 @@ impl ChangeGroup<'_> {
                 self.free(Freed { ledger, at, of, seqs, cause })
             }
             ArchiveChange::GiveUp { ledger, at, of, seq, cause } => {
-                let seqs = RangeSet::from(seq.0..seq.0 + 1).difference(&self.require_record(&of)?.held());
+                let seqs = RangeSet::from(seq.0..seq.0 + 1).difference(&self.require_record(&of)?.present());
                 self.free(Freed { ledger, at, of, seqs, cause })
             }
             ArchiveChange::Damaged { ledger, seq } => self.damaged(ledger, seq),
@@ -190,7 +190,7 @@ impl ChangeGroup<'_> {
         if let (Some((number, _)), Some(disk)) = (segment, disk.filter(|disk| *disk != FIRST)) {
             self.batch.put_segment_disk((&ledger, number), seq, disk);
         }
-        record.hold(seq);
+        record.mark_present(seq);
         record.bytes += entry.segment().map_or(0, |segment| segment.bytes);
         self.changed.insert(ledger.clone(), record);
         self.announce(ArchiveEvent::Appended { ledger, seq, head, segment })
@@ -226,7 +226,7 @@ impl ChangeGroup<'_> {
             self.add(site, &ledger, &mut record, entry)?;
             self.countersign(place, &mut record, entry, theirs)?;
             if entry.segment().is_none() {
-                record.hold(seq);
+                record.mark_present(seq);
             }
         }
         let by = record.sender()?;
@@ -258,7 +258,7 @@ impl ChangeGroup<'_> {
             self.batch.put_freed((&ledger, number), FileDisposal::Delete);
             return Ok(());
         }
-        if !record.held().contains(seq.0) {
+        if !record.present().contains(seq.0) {
             record.bytes += segment.bytes;
         } else if !record.mark_cached(&RangeSet::from(seq.0..seq.0 + 1)).is_empty() {
             record.in_store.evicted_bytes = record.in_store.evicted_bytes.saturating_sub(segment.bytes);
@@ -266,7 +266,7 @@ impl ChangeGroup<'_> {
         if record.damaged().contains(seq.0) {
             self.inner.damage.repaired();
         }
-        record.hold(seq);
+        record.mark_present(seq);
         self.save(ledger, record)
     }
 
@@ -285,7 +285,7 @@ impl ChangeGroup<'_> {
                 let segment = self.segment_for_footage(ledger, &record, *seq, disk)?;
                 let number = SegmentNumber(segment.number);
                 let mut placement = Placement::new(self.inner, file, &record.site()?, ledger, number);
-                let was_here = record.held().contains(seq.0) || record.damaged().contains(seq.0);
+                let was_here = record.present().contains(seq.0) || record.damaged().contains(seq.0);
                 placement.replaces_only = (!was_here).then_some(segment);
                 // With an object store, it is uploaded next.
                 placement.leaves_cache = !self.inner.store.rules_apply();

@@ -106,11 +106,11 @@ fn a_file_that_hangs_stops_neither_another_disk_nor_its_own_nor_entries() {
     {
         vault.submit_blocking(change).unwrap();
     }
-    assert!(hanging.try_recv().is_err() && !vault.holds(&ledger(1), Seq(0)));
+    assert!(hanging.try_recv().is_err() && !vault.is_present(&ledger(1), Seq(0)));
     assert!(vault.pending_change_count() > 0, "the scrub must know that something waits");
     let _open = pipe.release();
     hanging.blocking_recv().unwrap().unwrap();
-    assert_eq!(vault.ledger(&ledger(1)).unwrap().held(), (0..3).into());
+    assert_eq!(vault.ledger(&ledger(1)).unwrap().present(), (0..3).into());
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn a_disk_whose_threads_all_hang_does_not_stop_another() {
     }
     let others = (0..40).map(|number| footage(&scene.first, &ledger(2), number)).collect();
     assert!(scene.vault.submit_all_blocking(others).iter().all(Result::is_ok));
-    assert!(scene.vault.ledger(&ledger(1)).unwrap().held().is_empty());
+    assert!(scene.vault.ledger(&ledger(1)).unwrap().present().is_empty());
     let _open = pipe.release();
     assert!(hanging.into_iter().all(|answer| answer.blocking_recv().unwrap().is_ok()));
     for ledger in [ledger(1), ledger(2)] {
@@ -148,7 +148,7 @@ fn a_deletion_does_not_overtake_footage_that_is_being_placed() {
     hanging.blocking_recv().unwrap().unwrap();
     freed.blocking_recv().unwrap().unwrap();
     assert_eq!(scene.vault.delete_freed_files(9).unwrap(), 1);
-    assert!(!scene.vault.holds(&ledger(1), Seq(0)));
+    assert!(!scene.vault.is_present(&ledger(1), Seq(0)));
     assert!(layout::list_files(&scene.second.join("media")).unwrap().is_empty());
 }
 
@@ -170,7 +170,7 @@ fn a_file_is_not_committed_if_its_disk_has_failed_meanwhile() {
     scene.vault.disks().of_path(&scene.second).fail("it is missing");
     let _open = pipe.release();
     assert!(matches!(hanging.blocking_recv().unwrap(), Err(ArchiveError::Io { .. })));
-    assert!(!scene.vault.holds(&ledger(1), Seq(0)));
+    assert!(!scene.vault.is_present(&ledger(1), Seq(0)));
 }
 
 #[test]
@@ -199,5 +199,5 @@ fn closing_commits_the_files_that_are_on_their_way() {
     let Scene { vault, first, dir: _dir, .. } = scene;
     drop(vault);
     assert!(answers.into_iter().all(|mut answer| answer.try_recv().unwrap().is_ok()));
-    assert_eq!(VaultArchive::open(&first).unwrap().ledger(&ledger(1)).unwrap().held(), (0..40).into());
+    assert_eq!(VaultArchive::open(&first).unwrap().ledger(&ledger(1)).unwrap().present(), (0..40).into());
 }

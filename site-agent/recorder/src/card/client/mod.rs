@@ -9,12 +9,11 @@ mod error;
 mod replay;
 
 use std::cmp::Reverse;
-use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use url::Url;
-use wire::UnixMicros;
+use wire::TimeRange;
 
 pub use crate::onvif::CardEndpoint;
 pub use crate::onvif::recordings::CameraClock;
@@ -41,9 +40,9 @@ pub struct Card(Found);
 
 impl Card {
     /// From the oldest picture to the newest, with any pauses between them. `None` if it is empty.
-    pub fn held(&self) -> Option<Range<UnixMicros>> {
+    pub fn held(&self) -> Option<TimeRange> {
         let all = self.0.recordings.iter().filter_map(|recording| recording.held.clone());
-        all.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
+        all.reduce(TimeRange::hull)
     }
 
     pub fn is_recording(&self) -> bool {
@@ -51,12 +50,12 @@ impl Card {
     }
 
     /// A card for each recording that reaches into the period, in the order in which to try them.
-    pub(super) fn parts(&self, period: &Range<UnixMicros>) -> impl Iterator<Item = Self> {
+    pub(super) fn parts(&self, period: TimeRange) -> impl Iterator<Item = Self> {
         self.recordings_of(period).into_iter().map(|recording| Self(self.0.only(recording)))
     }
 
     /// The one that has most of the period comes first. One that goes on has grown since the search.
-    fn recordings_of(&self, period: &Range<UnixMicros>) -> Vec<&Recording> {
+    fn recordings_of(&self, period: TimeRange) -> Vec<&Recording> {
         let overlap = |recording: &Recording| {
             let held = recording.held.as_ref()?;
             let end = if recording.is_recording { period.end } else { held.end.min(period.end) };
@@ -99,14 +98,14 @@ impl CardClient {
     }
 
     /// Uses one of the camera's sessions. If the period spans several recordings, the one with most of it is played.
-    pub async fn replay(&self, card: &Card, period: Range<UnixMicros>) -> Result<Replay, CardError> {
+    pub async fn replay(&self, card: &Card, period: TimeRange) -> Result<Replay, CardError> {
         self.check_gateway()?;
         let teardowns = Teardowns::default();
-        let Some(recording) = card.recordings_of(&period).into_iter().next() else {
+        let Some(recording) = card.recordings_of(period).into_iter().next() else {
             return Ok(Replay::empty(period, teardowns));
         };
         let url = self.services.replay_url(&card.0, recording).await?;
-        let error = match tokio::time::timeout(START_TIMEOUT, self.start(&url, &period, &teardowns)).await {
+        let error = match tokio::time::timeout(START_TIMEOUT, self.start(&url, period, &teardowns)).await {
             Ok(Ok(replay)) => return Ok(replay),
             Ok(Err(RtspError::Status(457))) => return Ok(Replay::empty(period, teardowns)), // "Invalid Range"
             Ok(Err(error)) => error.into(),
@@ -120,12 +119,7 @@ impl CardClient {
         Err(error)
     }
 
-    async fn start(
-        &self,
-        url: &Url,
-        period: &Range<UnixMicros>,
-        teardowns: &Teardowns,
-    ) -> Result<Replay, RtspError> {
+    async fn start(&self, url: &Url, period: TimeRange, teardowns: &Teardowns) -> Result<Replay, RtspError> {
         let CardServices { onvif, stream, addresses, devices } = &self.services;
         let options = SessionOptions {
             stream,
@@ -147,7 +141,7 @@ impl CardClient {
                 Err(error) => return Err(error),
             }
         }
-        let playing = session.replay(&(period.start..period.end + OVERRUN)).await?;
+        let playing = session.replay(TimeRange::new(period.start, period.end + OVERRUN)).await?;
         Ok(Replay::new(playing, period.clone(), audio, teardowns.clone()))
     }
 

@@ -1,12 +1,11 @@
 //! A period of a card, frame by frame.
 
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::time::Duration;
 
 use media::{AudioFrame, AudioTrack, VideoFrame, VideoTrack};
 use tokio::time::{timeout, timeout_at};
-use wire::{UnixMicros, clock};
+use wire::{TimeRange, UnixMicros, clock};
 
 use super::error::{CardError, CardErrorKind};
 use crate::source::rtsp::{Item, Picture, Playing, ReplayProgress, RtspError, Teardowns, TrackKind};
@@ -49,7 +48,7 @@ pub struct Replay {
 impl Replay {
     pub(super) fn new(
         playing: Playing,
-        period: Range<UnixMicros>,
+        period: TimeRange,
         audio: Option<AudioTrack>,
         teardowns: Teardowns,
     ) -> Self {
@@ -57,7 +56,7 @@ impl Replay {
         Self { playing: Some(playing), frames, audio, teardowns, waited: Duration::ZERO }
     }
 
-    pub(super) fn empty(period: Range<UnixMicros>, teardowns: Teardowns) -> Self {
+    pub(super) fn empty(period: TimeRange, teardowns: Teardowns) -> Self {
         Self { playing: None, frames: Frames::new(period), audio: None, teardowns, waited: Duration::ZERO }
     }
 
@@ -119,7 +118,7 @@ impl Replay {
 
 /// Lets through what can be decoded and belongs to the period. Pure.
 struct Frames {
-    period: Range<UnixMicros>,
+    period: TimeRange,
     ready: VecDeque<ReplayItem>,
     track: Option<VideoTrack>,
     next_track: Option<VideoTrack>,
@@ -134,7 +133,7 @@ struct Frames {
 }
 
 impl Frames {
-    fn new(period: Range<UnixMicros>) -> Self {
+    fn new(period: TimeRange) -> Self {
         let most =
             (period.end.since(period.start) + LEAD_MAX).as_secs().saturating_mul(FRAMES_PER_SECOND_MAX);
         Self {
@@ -234,7 +233,7 @@ mod tests {
     use super::*;
 
     fn frames() -> Frames {
-        Frames::new(UnixMicros(100_000_000)..UnixMicros(101_000_000))
+        Frames::new(TimeRange::from_micros(100_000_000, 101_000_000))
     }
 
     fn picture(time_us: i64, key: bool, lost_packets: u32) -> Item {

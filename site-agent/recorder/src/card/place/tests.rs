@@ -1,4 +1,5 @@
 use media::{ArrivalTime, VideoCodec};
+use wire::TimeRange;
 
 use super::*;
 
@@ -42,7 +43,7 @@ fn recorded(numbers: impl IntoIterator<Item = i64>) -> Vec<Landmark> {
 fn piece(from_ms: i64, to_ms: i64) -> Piece {
     let clock_error = Duration::from_millis(200);
     Piece {
-        period: ms(from_ms)..ms(to_ms),
+        period: TimeRange::new(ms(from_ms), ms(to_ms)),
         clock_error,
         continues: false,
         is_continued: false,

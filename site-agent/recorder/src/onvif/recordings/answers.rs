@@ -1,9 +1,7 @@
 //! Reads the answers of the search, recording and replay services. Pure.
 
-use std::ops::Range;
-
 use url::Url;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::super::address;
 use super::super::streams::stream_url;
@@ -17,7 +15,7 @@ pub(crate) struct Recording {
     /// What the camera calls the place that it shows.
     source: String,
     /// By the camera's clock. It may have pauses. `None` if there are no pictures yet.
-    pub(crate) held: Option<Range<UnixMicros>>,
+    pub(crate) held: Option<TimeRange>,
     pub(crate) is_recording: bool,
 }
 
@@ -43,10 +41,10 @@ fn token(within: &Element, name: &str) -> Option<String> {
     within.text(name).filter(|token| (1..=TOKEN_BYTES_MAX).contains(&token.len())).map(str::to_owned)
 }
 
-fn period(within: &Element, start: &str, end: &str) -> Option<Range<UnixMicros>> {
+fn period(within: &Element, start: &str, end: &str) -> Option<TimeRange> {
     let time =
         |name: &str| Some(UnixMicros(within.time(name)?.as_microsecond())).filter(|time| time.is_plausible());
-    Some(time(start)?..time(end)?).filter(|period| !period.is_empty())
+    Some(TimeRange::new(time(start)?, time(end)?)).filter(|period| !period.is_empty())
 }
 
 /// On a device with several channels. `tokens` are those of one channel's source and profiles. Nothing is guessed from

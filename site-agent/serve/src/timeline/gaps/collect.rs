@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::footage::{FootageSource, Unscheduled};
 use archive::Result;
 use timeline::coverage::{CoverageState, GapCause, SummarySpan};
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::Row;
 use super::report::{Report, Totals};
@@ -20,18 +20,16 @@ const TOLD_WITHIN: Duration = Duration::from_secs(120);
 /// Fraction of a gap that another stream of the camera must cover to be reported as a replacement.
 const INSTEAD: f64 = 0.9;
 
-type Range = (UnixMicros, UnixMicros);
-
 /// Searches a range, which must not end after `now`, until `is_unwanted` returns true. Gaps shorter than `min` are only counted.
 pub(super) fn collect(
     shared: &ApiState,
     streams: &[(SiteId, StreamId)],
-    range: Range,
+    range: TimeRange,
     (now, min): (UnixMicros, Duration),
     is_unwanted: &dyn Fn() -> bool,
 ) -> std::result::Result<Report, ApiError> {
     let mut report = Report { streams: streams.len(), ..Report::default() };
-    let is_now = now.since(range.1) < TOLD_WITHIN;
+    let is_now = now.since(range.end) < TOLD_WITHIN;
     for of_site in streams.chunk_by(|one, next| one.0 == next.0) {
         let footage = shared.site_footage(&of_site[0].0);
         for key in of_site {
@@ -58,12 +56,12 @@ impl Report {
         &mut self,
         (site, stream): &(SiteId, StreamId),
         stretches: &[SummarySpan],
-        (from, to): Range,
+        range: TimeRange,
         (min, is_now): (Duration, bool),
     ) {
         let unscheduled = |stretch: &&SummarySpan| stretch.cause == Some(GapCause::NotScheduled);
         let never: Duration = stretches.iter().filter(unscheduled).map(SummarySpan::duration).sum();
-        if let Some(last) = stretches.last().filter(|_| never == to.since(from)) {
+        if let Some(last) = stretches.last().filter(|_| never == range.end.since(range.start)) {
             self.not_scheduled.push(Unscheduled {
                 site: site.clone(),
                 camera: stream.camera().to_owned(),
@@ -71,7 +69,7 @@ impl Report {
                 detail: last.detail.clone(),
             });
         }
-        let ongoing = stretches.last().filter(|last| is_now && last.end == to).and_then(|_| {
+        let ongoing = stretches.last().filter(|last| is_now && last.end == range.end).and_then(|_| {
             let unreported = |stretch: &&SummarySpan| {
                 stretch.state == CoverageState::Pending && stretch.duration() < TOLD_WITHIN
             };
@@ -139,7 +137,7 @@ fn find_instead(shared: &ApiState, known: &BTreeSet<(SiteId, StreamId)>, rows: &
             .filter(|(_, stream)| stream.camera() == row.stream.camera() && *stream != row.stream);
         for (site, stream) in others {
             let footage = sites.entry(site).or_insert_with(|| shared.site_footage(site));
-            let spans = shared.overview(footage, (site, stream), (row.start, row.end))?.spans;
+            let spans = shared.overview(footage, (site, stream), TimeRange::new(row.start, row.end))?.spans;
             let recorded = spans.iter().filter(|span| span.state == CoverageState::Recorded);
             let recorded: Duration = recorded.map(SummarySpan::duration).sum();
             if recorded >= row.end.since(row.start).mul_f64(INSTEAD) {

@@ -16,7 +16,7 @@ use axum::{Extension, Json};
 use serde::Deserialize;
 use timeline::coverage::GapCause;
 use utoipa::IntoParams;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::context::app::{ApiState, App};
 use crate::context::params::Range;
@@ -65,18 +65,18 @@ pub(crate) async fn list_gaps(
         text.take_if(|text| text.is_empty());
     }
     let now = wire::clock::wall();
-    let (from, to) = range.check(now, RANGE_MAX)?;
+    let TimeRange { start: from, end: to } = range.check(now, RANGE_MAX)?;
     if from >= now {
         return Err(ApiError::invalid("from", "it must not be in the future"));
     }
-    let range = (from, to.min(now));
+    let range = TimeRange::new(from, to.min(now));
     let min = Duration::from_millis(filter.min_ms);
     let shared_by_thread = shared.clone();
     background::run(&shared.backgrounds, move |asker| {
         let shared = &*shared_by_thread;
         let (mut streams, not_searched) = select(shared, &caller, &filter)?;
         streams.retain(|(site, _)| !not_searched.contains_key(site));
-        check_amount(streams.len(), range.1.since(range.0))?;
+        check_amount(streams.len(), range.end.since(range.start))?;
         let mut report = collect(shared, &streams, range, (now, min), &|| asker.is_gone())?;
         report.not_kept_here = not_searched;
         let gaps = report.into_answer(range);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::footage::{Gap, Gaps, Period, Unscheduled};
 use timeline::coverage::cause_name;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use super::Row;
 
@@ -74,10 +74,10 @@ impl WorstGaps {
 
 impl Report {
     /// The rows must have been sorted.
-    pub(super) fn into_answer(self, (from, to): (UnixMicros, UnixMicros)) -> Gaps {
+    pub(super) fn into_answer(self, time: TimeRange) -> Gaps {
         let Totals { missing, unexplained, shorter, expired, from_card, from_partner } = self.totals;
         Gaps {
-            range: Period::new(from, to),
+            range: Period::new(time.start, time.end),
             cameras: self.streams,
             gaps: self.gaps.rows.into_iter().map(describe).collect(),
             gaps_more: self.gaps.left_out,

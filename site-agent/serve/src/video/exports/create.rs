@@ -18,7 +18,7 @@ use playback::StreamFootage;
 use playback::export::{ExportError, RecorderChoice, Selection};
 use wire::holds::HOLD_CAMERAS_MAX;
 use wire::text::excerpt;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::names::with_names;
 use super::preview::{Amounts, describe_stand_ins};
@@ -155,7 +155,7 @@ async fn create(
 fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Result<Job, ApiError> {
     let now = wire::clock::wall();
     let clips = clips(new, now)?;
-    let (from_us, to_us) = range(new, &clips, now)?;
+    let TimeRange { start: from_us, end: to_us } = range(new, &clips, now)?;
     let (query, mut streams) = (StreamQuery { stream: new.stream.clone() }, Vec::<StreamId>::new());
     for still in &new.stills {
         resolve_stream(shared, site, &still.camera, &query)?;
@@ -250,7 +250,7 @@ fn clips(new: &NewExport, now: UnixMicros) -> Result<Vec<Clip>, ApiError> {
 }
 
 /// That of the cameras, or the one around all clips.
-fn range(new: &NewExport, clips: &[Clip], now: UnixMicros) -> Result<(UnixMicros, UnixMicros), ApiError> {
+fn range(new: &NewExport, clips: &[Clip], now: UnixMicros) -> Result<TimeRange, ApiError> {
     if let Some((first, to_us)) = clips.first().zip(clips.iter().map(|clip| clip.to_us).max()) {
         return match () {
             () if !new.cameras.is_empty() => {
@@ -259,7 +259,7 @@ fn range(new: &NewExport, clips: &[Clip], now: UnixMicros) -> Result<(UnixMicros
             () if to_us.since(first.from_us) > STORY_MAX => {
                 Err(ApiError::invalid("clips", "they must lie within 31 days"))
             }
-            () => Ok((first.from_us, to_us)),
+            () => Ok(TimeRange::new(first.from_us, to_us)),
         };
     }
     let (from_us, to_us) = (new.from_us, new.to_us.min(now));
@@ -269,7 +269,7 @@ fn range(new: &NewExport, clips: &[Clip], now: UnixMicros) -> Result<(UnixMicros
     if new.cameras.is_empty() || new.cameras.len() > CAMERAS_MAX {
         return Err(ApiError::invalid("cameras", format!("specify 1 to {CAMERAS_MAX} cameras")));
     }
-    Ok((from_us, to_us))
+    Ok(TimeRange::new(from_us, to_us))
 }
 
 fn case(typed: &Case) -> Result<Case, ApiError> {
@@ -336,7 +336,7 @@ fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
         return Err(error.into());
     }
     recorders.sort_by_key(|recorder| recorder.from_us);
-    let wanted = job.parts().map(|part| part.range.1.since(part.range.0)).sum();
+    let wanted = job.parts().map(|part| part.range.end.since(part.range.start)).sum();
     let cameras = match job.streams.as_slice() {
         [one] => format!("camera {}/{}", job.site, one.camera()),
         many => format!("{} cameras of {}", many.len(), job.site),

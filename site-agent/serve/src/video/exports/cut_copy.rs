@@ -12,7 +12,7 @@ use access::Sight;
 use api::footage::{CutCopy, Job, JobPart, Masking, MaskingMode, StillFile};
 use archive::footage_files::ExportFile;
 use playback::export::{ExportError, Selection};
-use wire::UnixMicros;
+use wire::TimeRange;
 
 use super::masked_copy::MaskedCopy;
 use super::{check, create};
@@ -22,11 +22,9 @@ use crate::http::error::ApiError;
 /// From the start of its camera or clip. It bounds how long the export takes.
 const LENGTH_MAX: Duration = Duration::from_secs(60);
 
-type Period = (UnixMicros, UnixMicros);
-
 impl ApiState {
     /// The period of the cut copy that this part needs.
-    pub(super) fn period_to_cut(&self, job: &Job, part: &JobPart<'_>) -> Result<Option<Period>, ApiError> {
+    pub(super) fn period_to_cut(&self, job: &Job, part: &JobPart<'_>) -> Result<Option<TimeRange>, ApiError> {
         let footage = self.footage_of_job(job, part.stream);
         if footage.sight.is_unlimited() {
             return Ok(None);
@@ -35,8 +33,8 @@ impl ApiState {
             Err(ExportError::NoSuchRecorder(_)) => return Ok(None),
             selection => selection?.withheld,
         };
-        let end = part.range.1.min(part.range.0 + LENGTH_MAX);
-        Ok(withheld.first().filter(|(start, _)| *start < end).map(|_| (part.range.0, end)))
+        let end = part.range.end.min(part.range.start + LENGTH_MAX);
+        Ok(withheld.first().filter(|first| first.start < end).map(|_| TimeRange::new(part.range.start, end)))
     }
 
     /// Blocks. `room` is how many more files the job may have. A copy that can't be made costs no other file.
@@ -55,8 +53,8 @@ impl ApiState {
                 copies.push(CutCopy {
                     camera: stream.camera().to_owned(),
                     clip: part.clip,
-                    from_us: range.0,
-                    to_us: range.1,
+                    from_us: range.start,
+                    to_us: range.end,
                     no_file: made.as_ref().err().map(ToString::to_string),
                     file: made.ok(),
                 });
@@ -91,8 +89,8 @@ impl ApiState {
         };
         let written = export().map_err(|error| io::Error::other(error.to_string()))?;
         let mut report = written.ok_or_else(|| io::Error::other("the export was deleted"))?.checked.report;
-        report.from_us = report.from_us.max(part.range.0.0);
-        report.to_us = report.to_us.min(part.range.1.0);
+        report.from_us = report.from_us.max(part.range.start.0);
+        report.to_us = report.to_us.min(part.range.end.0);
         let keys = self.served.archive.footage_keys();
         let copy = MaskedCopy {
             job,
@@ -103,6 +101,6 @@ impl ApiState {
                 self.check_space(job, bytes).map_err(|_| io::Error::other("the server had no room for it"))
             },
         };
-        copy.write(ExportFile::open(keys, source)?, &report, part.range.0..part.range.1, path)
+        copy.write(ExportFile::open(keys, source)?, &report, part.range.start..part.range.end, path)
     }
 }

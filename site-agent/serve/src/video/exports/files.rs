@@ -9,7 +9,7 @@ use archive::footage_files::{ExportFile, is_locked};
 use axum::Extension;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
-use wire::UnixMicros;
+use wire::TimeRange;
 
 use super::bundle::{Bundle, Member};
 use super::times::LocalTimes;
@@ -27,7 +27,7 @@ const PLAYED_BYTES: usize = 2 << 20;
 pub(super) struct Pictures<'a> {
     pub(super) name: &'a str,
     pub(super) camera: &'a str,
-    pub(super) range: (UnixMicros, UnixMicros),
+    pub(super) range: TimeRange,
     bytes: u64,
     pub(super) sha256: Option<&'a String>,
 }
@@ -47,7 +47,7 @@ pub(super) fn pictures(job: &Job) -> impl Iterator<Item = Pictures<'_>> {
     });
     let cut_copies = job.cut_copies.iter().filter_map(|copy| {
         let file = copy.file.as_ref()?;
-        let range = (copy.from_us, copy.to_us);
+        let range = TimeRange::new(copy.from_us, copy.to_us);
         Some(Pictures {
             name: &file.name,
             camera: &copy.camera,
@@ -57,7 +57,7 @@ pub(super) fn pictures(job: &Job) -> impl Iterator<Item = Pictures<'_>> {
         })
     });
     videos.chain(cut_copies).chain(job.stills.iter().filter_map(|still| {
-        let (file, range) = (still.file.as_ref()?, (still.moment.at_us, still.moment.at_us));
+        let (file, range) = (still.file.as_ref()?, TimeRange::new(still.moment.at_us, still.moment.at_us));
         Some(Pictures {
             name: &file.name,
             camera: &still.moment.camera,

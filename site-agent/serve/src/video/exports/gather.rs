@@ -9,7 +9,7 @@ use api::footage::Job;
 use api::status::human;
 use timeline::coverage::{RecordingCompleteness, SpanKind};
 use wire::clock::{now, wall};
-use wire::{ReplicationMode, StreamId, UnixMicros};
+use wire::{ReplicationMode, StreamId, TimeRange};
 
 use crate::context::app::{ApiState, blocking};
 use crate::context::fetches::{FootageFetcher, WantedFootage};
@@ -26,7 +26,7 @@ const CLOSED_AFTER: Duration = Duration::from_secs(30);
 /// What a case should wait for.
 #[derive(Default)]
 pub(super) struct Lacking {
-    at_site: Vec<(StreamId, (UnixMicros, UnixMicros))>,
+    at_site: Vec<(StreamId, TimeRange)>,
     /// A clip ends in a segment that is still being recorded.
     is_unfinished: bool,
 }
@@ -56,7 +56,7 @@ impl Lacking {
                             | SpanKind::Recorded { place: RecordingCompleteness::Tail, .. }
                     )
                 };
-                if part.clip.is_none() || wall() >= part.range.1 + CLOSED_AFTER {
+                if part.clip.is_none() || wall() >= part.range.end + CLOSED_AFTER {
                     continue;
                 }
                 lacking.is_unfinished |= spans.iter().any(|span| is_open(&span.what));

@@ -8,7 +8,7 @@ use api::footage::{
 };
 use api::status::human;
 use axum::response::Response;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::markup::{LINK_HEAD, MORE_EVENTS, Page, title};
 use super::times::LocalTimes;
@@ -84,7 +84,7 @@ impl<'a> LinkPage<'a> {
         let job = self.job;
         let (name, [from, to]) = (
             job.names.of_camera(part.stream.camera()),
-            [part.range.0, part.range.1].map(|at| at.0.to_string()),
+            [part.range.start, part.range.end].map(|at| at.0.to_string()),
         );
         let mut heading = part.clip.map_or_else(|| name.to_owned(), |index| format!("{}. {name}", index + 1));
         if let Some(stream) = file.and_then(|file| file.stand_in.as_ref()) {
@@ -97,7 +97,8 @@ impl<'a> LinkPage<'a> {
         self.page.element("h2", &heading);
         if part.clip.is_some() {
             self.page.markup("<p>");
-            self.page.element("span class=\"soft\"", &self.times.plain_range(part.range.0, part.range.1));
+            self.page
+                .element("span class=\"soft\"", &self.times.plain_range(part.range.start, part.range.end));
             self.page.text(part.note);
             self.page.markup("</p>\n");
         }
@@ -247,9 +248,11 @@ impl<'a> LinkPage<'a> {
     }
 
     /// The list below it says the same in words.
-    fn bar(&mut self, check: &FileCheck, (from, to): (UnixMicros, UnixMicros)) {
-        let share =
-            |at: UnixMicros| (100.0 * at.since(from).as_secs_f64() / to.since(from).as_secs_f64()).min(100.0);
+    fn bar(&mut self, check: &FileCheck, range: TimeRange) {
+        let share = |at: UnixMicros| {
+            (100.0 * at.since(range.start).as_secs_f64() / range.end.since(range.start).as_secs_f64())
+                .min(100.0)
+        };
         self.page.markup("<div class=\"bar\" aria-hidden=\"true\">");
         for gap in &check.gaps {
             let (start, end) = (share(gap.from_us), share(gap.to_us));

@@ -269,7 +269,7 @@ pub(crate) async fn save_still_from_case_link(
     let visit = Visit::begin(&shared, &secret)?;
     let note = visit.admitted().and_then(|()| {
         let video = files::find_video(&visit.job, &name)?;
-        let at = UnixMicros(at_us).max(video.range.0 - KEYFRAME_INTERVAL_MAX).min(video.range.1);
+        let at = UnixMicros(at_us).max(video.range.start - KEYFRAME_INTERVAL_MAX).min(video.range.end);
         Ok(AuditDetails {
             camera: Some(video.camera.to_owned()),
             detail: format!("a still of {name}"),

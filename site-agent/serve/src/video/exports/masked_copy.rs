@@ -11,8 +11,8 @@ use archive::footage_files::{ExportFile, FootageKeys};
 use media::VideoCodec;
 use media::proof::{Report, mask_statement, verdict_line};
 use playback::masking::{Canvas, Painter};
-use wire::UnixMicros;
 use wire::signing::Signer;
+use wire::{TimeRange, UnixMicros};
 
 use super::check::{self, Checked};
 use super::report::ReportedFile;
@@ -80,11 +80,9 @@ impl MaskedCopy<'_> {
         }
         // The daemon's runtime may end while this thread still works.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (mut copy, times, range) = (
-            ExportFile::create(self.keys, path)?,
-            LocalTimes::of(self.job),
-            (self.job.from_us, self.job.to_us),
-        );
+        let mut copy = ExportFile::create(self.keys, path)?;
+        let times = LocalTimes::of(self.job);
+        let range = TimeRange::new(self.job.from_us, self.job.to_us);
         let caption = |at| times.zoned(at).strftime("%F %T %:z").to_string();
         let (mut canvas, mut frames) = (None, 0);
         media::masked_copy::write(BufReader::new(source), &mut copy, kept, |piece| {

@@ -46,6 +46,7 @@ use self::write::{ExportedStream, ORIGINAL_SHARE};
 use crate::context::app::ApiState;
 use crate::context::export_jobs::{Exports, Gathering};
 use crate::context::hub_cases::HubCases;
+use crate::http::audit_details::recorded_parts;
 use crate::http::background;
 use crate::http::error::ApiError;
 
@@ -274,18 +275,22 @@ impl ApiState {
             who: job.by.clone(),
             action: "finishExport".to_owned(),
             site: Some(job.site.to_string()),
-            footage_us: Some(job.footage_range()),
+            footage_us: Some(job.footage_range().into()),
             detail: format!("export {id}{case}: {name}, SHA-256 {sha256}"),
             ..Record::default()
         };
         for file in files::pictures(&job).collect::<Vec<_>>() {
             if let Some(sha256) = file.sha256 {
-                let (camera, footage_us) = (Some(file.camera.to_owned()), Some(file.range));
+                let (camera, footage_us) = (Some(file.camera.to_owned()), Some(file.range.into()));
                 log.append(Record { camera, footage_us, ..record(file.name, sha256) }).await;
             }
         }
         if let Some(report) = &job.report {
-            log.append(Record { parts: job.footage(), ..record(REPORT_FILE, &report.sha256) }).await;
+            log.append(Record {
+                parts: recorded_parts(job.footage()),
+                ..record(REPORT_FILE, &report.sha256)
+            })
+            .await;
         }
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use api::status::human;
 use playback::export::Selection;
 use timeline::coverage::{RecordingCompleteness, Span, SpanKind};
+use wire::TimeRange;
 
 use crate::context::stand_ins::StandIn;
 
@@ -26,9 +27,9 @@ pub(super) struct Amounts {
 impl Amounts {
     pub(super) fn add_selection(&mut self, Selection { timeline, withheld, .. }: &Selection) {
         let is_withheld =
-            |span: &Span| withheld.iter().any(|(from, to)| *from < span.end && span.start < *to);
+            |span: &Span| withheld.iter().any(|time| time.start < span.end && span.start < time.end);
         self.add(timeline.spans.iter().filter(|span| !is_withheld(span)));
-        self.withheld += withheld.iter().map(|(from, to)| to.since(*from)).sum::<Duration>();
+        self.withheld += withheld.iter().map(|time| time.duration()).sum::<Duration>();
         self.has_footage |= !withheld.is_empty();
     }
 
@@ -143,8 +144,8 @@ mod tests {
 
     #[test]
     fn nothing_is_missing_only_if_the_files_will_have_it_all() {
-        let [held, tail] =
-            [RecordingCompleteness::Held, RecordingCompleteness::Tail].map(|place| recorded(place).unwrap());
+        let [held, tail] = [RecordingCompleteness::Complete, RecordingCompleteness::Tail]
+            .map(|place| recorded(place).unwrap());
         let gap = SpanKind::Gap { cause: GapCause::CameraDown, detail: String::new() };
         let said = |parts: &[(&SpanKind, i64)]| amounts(parts).describe("it", Duration::from_secs(30), None);
         assert_eq!(said(&[(&held, 30_000)]), "export 30 s of it; nothing is missing");

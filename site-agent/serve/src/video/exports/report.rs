@@ -140,7 +140,7 @@ fn file_section(
     );
     page.markup("</th></tr></thead>\n");
     if let Some(clip) = clip {
-        page.fact("Requested", &times.range(clip.range.0, clip.range.1));
+        page.fact("Requested", &times.range(clip.range.start, clip.range.end));
         if !clip.note.is_empty() {
             page.fact("Sender's note", clip.note);
         }

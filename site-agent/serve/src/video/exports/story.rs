@@ -7,6 +7,7 @@ use api::footage::{CaseStill, ClipEvent, ClipEvents, Job, JobPart, StillFile, St
 use archive::{EventOrder, EventSearch};
 use playback::still::{FULL_WIDTH, decode, read};
 use timeline::others::search_events;
+use wire::TimeRange;
 
 use archive::footage_files::ExportFile;
 use wire::text::is_shown;
@@ -23,7 +24,7 @@ pub(super) fn events_of(shared: &ApiState, job: &Job, part: &JobPart<'_>) -> Cli
         not_kinds: vec![kinds::MOTION.to_owned()],
         order: EventOrder::Oldest,
         limit: check::LISTED_MAX,
-        ..EventSearch::within(part.range.0, part.range.1)
+        ..EventSearch::within(part.range)
     };
     let archives = [(job.site.clone(), shared.event_archives(&job.site))].into();
     let Ok(found) = search_events(&shared.served.archive, &archives, &search) else {
@@ -39,7 +40,7 @@ pub(super) fn events_of(shared: &ApiState, job: &Job, part: &JobPart<'_>) -> Cli
         listed: found
             .events
             .into_iter()
-            .filter(|event| job.sight(&event.camera).covers((event.start_us, event.start_us)))
+            .filter(|event| job.sight(&event.camera).covers(TimeRange::new(event.start_us, event.start_us)))
             .map(describe)
             .collect(),
     }

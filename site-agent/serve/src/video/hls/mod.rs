@@ -99,7 +99,7 @@ async fn play(
     .await?;
     let headers =
         [(header::CONTENT_TYPE, "application/vnd.apple.mpegurl"), (header::CACHE_CONTROL, "no-cache")];
-    let detail = format!("the playlist from {}; pictures have records of their own", rfc3339(range.0));
+    let detail = format!("the playlist from {}; pictures have records of their own", rfc3339(range.start));
     let note = AuditDetails { listed: Some(range), ..AuditDetails::new(detail) };
     Ok((headers, Extension(note), text).into_response())
 }

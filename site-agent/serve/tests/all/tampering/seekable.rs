@@ -4,6 +4,7 @@ use archive::unfinished::NoUnfinishedSegments;
 use media::seekable::wrap;
 use playback::StreamFootage;
 use playback::export::export_range;
+use wire::TimeRange;
 
 use crate::clip::{SendOptions, h264};
 use crate::scene::{A, Scene, at, site, stream};
@@ -41,7 +42,7 @@ async fn reordered_pictures_and_sound_that_comes_and_goes_are_indexed_alike() {
     let footage = StreamFootage::new(&scene.archive, &NoUnfinishedSegments, &site, &stream);
     for (to, tables) in [(3.0, [b"ctts", b"vmhd"]), (41.0, [b"elst", b"smhd"])] {
         let mut export = Vec::new();
-        export_range(&footage, (at(0.0), at(to)), &mut export).unwrap();
+        export_range(&footage, TimeRange::new(at(0.0), at(to)), &mut export).unwrap();
         let file = verified_as_seekable(&export);
         let index = &file[export.len()..];
         assert!(tables.iter().all(|kind| index.windows(4).any(|found| found == *kind)), "until {to} s");

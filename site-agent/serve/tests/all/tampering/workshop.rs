@@ -20,7 +20,7 @@ use wire::proto::entry::Kind;
 use wire::proto::{Gap, GapCause, Segment};
 use wire::signing::testing::{Installation, Machine};
 use wire::signing::{EntryPlace, Revocations};
-use wire::{LedgerId, OriginId, Seq, SiteId, UnixMicros};
+use wire::{LedgerId, OriginId, Seq, SiteId, TimeRange, UnixMicros};
 
 use crate::clip::{SendOptions, h264};
 use crate::scene::{A, B, Scene, at, ledger, segmenter, site, stream};
@@ -119,7 +119,7 @@ impl Company {
         scene.enter(A, second).await;
         let (site, stream, mut file) = (site(), stream(), Vec::new());
         let footage = StreamFootage::new(&scene.archive, &NoUnfinishedSegments, &site, &stream);
-        export_range(&footage, (at(0.0), at(28.96)), &mut file).unwrap();
+        export_range(&footage, TimeRange::new(at(0.0), at(28.96)), &mut file).unwrap();
         let mut document = ProofDocument::decode(find_proof(&file).unwrap().payload).unwrap();
         assert_eq!((document.segments.len(), document.gap_entries.len()), (SEGMENTS, 1));
         for listed in &mut document.segments {
@@ -229,7 +229,8 @@ impl Draft {
     /// When a fragment was recorded. Only before [`Self::arrange`].
     pub(super) fn period(&self, fragment: usize) -> (i64, i64) {
         let placed = Placed::of(&self.document.segments[fragment / LENGTH]);
-        let (from, to) = fragment_times(placed.entry.segment().unwrap())[fragment % LENGTH];
+        let TimeRange { start: from, end: to } =
+            fragment_times(placed.entry.segment().unwrap())[fragment % LENGTH];
         (from.0, to.0)
     }
 

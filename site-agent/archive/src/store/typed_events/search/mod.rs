@@ -5,11 +5,10 @@ mod seconds;
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::ops::Range;
 use std::time::Duration;
 
 use api::events::{CameraMarks, EventMark, RECORD_SECONDS_MAX, TypedEvent, kinds};
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, TimeRange, UnixMicros};
 
 use crate::events::{
     BestEvents, EventOrder, EventRow, EventSearch, FieldRanges, FieldRow, Hour, HourSummary, MarkSearch,
@@ -80,14 +79,15 @@ impl ArchiveReader {
 struct Reading<'a> {
     index: &'a Index,
     matcher: Matcher<'a>,
-    range: Range<UnixMicros>,
+    range: TimeRange,
     now: UnixMicros,
     rows_read: std::cell::Cell<u64>,
 }
 
 impl<'a> Reading<'a> {
     fn new(index: &'a Index, search: &'a EventSearch) -> Self {
-        let (range, now) = (search.from..search.to, wire::clock::wall());
+        let range = search.range();
+        let now = wire::clock::wall();
         Self { index, matcher: Matcher::new(search), range, now, rows_read: 0.into() }
     }
 
@@ -96,22 +96,18 @@ impl<'a> Reading<'a> {
     }
 
     /// For each hour that may have a match: when such events start.
-    fn candidates(
-        &self,
-        camera: &IndexedCamera,
-        starts: Range<UnixMicros>,
-    ) -> Result<Vec<Range<UnixMicros>>> {
-        let starts = both(&starts, &self.starts(camera));
+    fn candidates(&self, camera: &IndexedCamera, starts: TimeRange) -> Result<Vec<TimeRange>> {
+        let starts = starts.cut_to(self.starts(camera));
         let (grams, mut with_text) = (&self.matcher.grams, BTreeSet::new());
         if !grams.is_empty() {
-            self.scan(camera.keys.text_pages(&starts), EventOrder::Oldest, |key, page| {
+            self.scan(camera.keys.text_pages(starts), EventOrder::Oldest, |key, page| {
                 with_text.extend(grams.are_in(page).then(|| camera.keys.hour_in(key)));
                 Ok(true)
             })?;
         }
         let (EventSearch { kinds, conditions, .. }, mut with_fields) = (self.matcher.search, BTreeSet::new());
         if !conditions.is_empty() {
-            self.scan(camera.keys.all_field_ranges(&starts), EventOrder::Oldest, |key, value| {
+            self.scan(camera.keys.all_field_ranges(starts), EventOrder::Oldest, |key, value| {
                 let ranges = FieldRanges::decode(value).ok_or_else(|| damaged_row(key))?;
                 with_fields.extend(ranges.may_meet(kinds, conditions).then(|| camera.keys.hour_in(key)));
                 Ok(true)
@@ -119,32 +115,24 @@ impl<'a> Reading<'a> {
         }
         let mut candidates = Vec::new();
         let may_have_text = |hour| grams.is_empty() || with_text.contains(&hour);
-        self.summaries(camera, &starts, may_have_text, |hour, summary| {
+        self.summaries(camera, starts, may_have_text, |hour, summary| {
             if conditions.is_empty() || with_fields.contains(&hour) {
-                candidates.extend(self.starts_in(hour, summary).map(|found| both(&found, &starts)));
+                candidates.extend(self.starts_in(hour, summary).map(|found| found.cut_to(starts)));
             }
             Ok(())
         })?;
         Ok(candidates)
     }
 
-    fn collect(
-        &self,
-        camera: &IndexedCamera,
-        starts: Range<UnixMicros>,
-        best: &mut BestEvents<'_>,
-    ) -> Result<()> {
+    fn collect(&self, camera: &IndexedCamera, starts: TimeRange, best: &mut BestEvents<'_>) -> Result<()> {
         let EventSearch { conditions, order, visits, .. } = self.matcher.search;
-        let mut wanted = both(&starts, &self.wanted_starts(camera, best));
+        let mut wanted = starts.cut_to(self.wanted_starts(camera, best));
         // Few events have fields, so with conditions only those are read.
-        let keys = if conditions.is_empty() {
-            camera.keys.events(wanted.clone())
-        } else {
-            camera.keys.all_fields(wanted.clone())
-        };
+        let keys =
+            if conditions.is_empty() { camera.keys.events(wanted) } else { camera.keys.all_fields(wanted) };
         self.scan(keys, *order, |key, value| {
             let (start, id) = camera.keys.event_in(key);
-            if !wanted.contains(&start) {
+            if !wanted.contains(start) {
                 return Ok(false);
             }
             let value = match conditions.is_empty() {
@@ -164,18 +152,18 @@ impl<'a> Reading<'a> {
             } else if let Some(match_us) = self.first_match(camera, &row)? {
                 best.insert(TypedEvent { match_us, ..self.event(camera, &row)? });
             }
-            wanted = both(&starts, &self.wanted_starts(camera, best));
+            wanted = starts.cut_to(self.wanted_starts(camera, best));
             Ok(true)
         })
     }
 
     /// When events start that can still get onto the page. A visit starts later than its event.
-    fn wanted_starts(&self, camera: &IndexedCamera, best: &BestEvents<'_>) -> Range<UnixMicros> {
-        let Range { start, end } = best.starts();
+    fn wanted_starts(&self, camera: &IndexedCamera, best: &BestEvents<'_>) -> TimeRange {
+        let TimeRange { start, end } = best.starts();
         if self.matcher.search.visits {
-            start.max(self.range.start) - camera.longest..end
+            TimeRange::new(start.max(self.range.start) - camera.longest, end)
         } else {
-            start..end
+            TimeRange::new(start, end)
         }
     }
 
@@ -189,7 +177,7 @@ impl<'a> Reading<'a> {
     fn has_twin(&self, camera: &IndexedCamera, row: &EventRow<'_>) -> Result<bool> {
         let Some(latest) = row.twins_start_by() else { return Ok(false) };
         let (mut found, mut left) = (false, TWIN_ROWS_MAX);
-        let starts = row.start - camera.longest - latest.since(row.start)..latest + INSTANT;
+        let starts = TimeRange::new(row.start - camera.longest - latest.since(row.start), latest + INSTANT);
         self.scan(camera.keys.events(starts), EventOrder::Newest, |key, value| {
             (found, left) = (row.is_twin_of(&camera.keys.row(key, value)?), left - 1);
             Ok(!found && left > 0)
@@ -202,12 +190,12 @@ impl<'a> Reading<'a> {
         let first = row.start.max(self.range.start);
         let Some(area) = self.matcher.search.area else { return Ok(Some(first)) };
         let (mut found, mut has_places) = (None, false);
-        let keys = camera.keys.places(row, first - RECORD_LENGTH_MAX..self.range.end);
+        let keys = camera.keys.places(row, TimeRange::new(first - RECORD_LENGTH_MAX, self.range.end));
         self.scan(keys, EventOrder::Oldest, |key, value| {
             let place = Place::decode(value).ok_or_else(|| damaged_row(key))?;
             has_places = true;
             if row.moved.is_none() || matches!(place, Place::Seconds(_)) {
-                found = place.first_in(camera.keys.record_start_in(key), area, &self.range);
+                found = place.first_in(camera.keys.record_start_in(key), area, self.range);
             }
             Ok(found.is_none())
         })?;
@@ -215,7 +203,7 @@ impl<'a> Reading<'a> {
     }
 
     fn marks(&self, camera: &IndexedCamera, step: Duration) -> Result<Vec<EventMark>> {
-        let mark = |time: Range<UnixMicros>, kind: &str| EventMark {
+        let mark = |time: TimeRange, kind: &str| EventMark {
             from_us: time.start.max(self.range.start),
             to_us: time.end.min(self.range.end),
             alarm: kind != kinds::MOTION,
@@ -223,12 +211,11 @@ impl<'a> Reading<'a> {
         let (mut marks, mut of_hour) = (Vec::new(), Vec::new());
         self.summaries(
             camera,
-            &self.starts(camera),
+            self.starts(camera),
             |_| true,
             |hour, summary| {
                 // A span that is cut by the range may have no event on this side of the cut.
-                let is_cut =
-                    |span: &Range<UnixMicros>| span.start < self.range.start || span.end >= self.range.end;
+                let is_cut = |span: &TimeRange| span.start < self.range.start || span.end >= self.range.end;
                 let mut hidden = camera.hidden.iter();
                 let micros = hour.time().start.0.unsigned_abs()..hour.time().end.0.unsigned_abs();
                 let is_exact = step >= SPAN_STEP
@@ -239,13 +226,15 @@ impl<'a> Reading<'a> {
                     });
                 if is_exact {
                     for group in &summary.groups {
-                        of_hour.extend(group.spans.iter().map(|span| mark(span.clone(), group.kind)));
+                        of_hour.extend(group.spans.iter().map(|span| mark(*span, group.kind)));
                     }
                 } else if let Some(starts) = self.starts_in(hour, summary) {
                     self.scan(camera.keys.events(starts), EventOrder::Oldest, |key, value| {
                         let row = camera.keys.row(key, value)?;
-                        of_hour
-                            .extend(self.matches(camera, &row).then(|| mark(row.start..row.end, row.kind)));
+                        of_hour.extend(
+                            self.matches(camera, &row)
+                                .then(|| mark(TimeRange::new(row.start, row.end), row.kind)),
+                        );
                         Ok(true)
                     })?;
                 }
@@ -259,26 +248,26 @@ impl<'a> Reading<'a> {
     }
 
     /// When the camera's events can start that overlap with the range.
-    fn starts(&self, camera: &IndexedCamera) -> Range<UnixMicros> {
-        self.range.start - camera.longest..self.range.end
+    fn starts(&self, camera: &IndexedCamera) -> TimeRange {
+        TimeRange::new(self.range.start - camera.longest, self.range.end)
     }
 
     /// When those events of a summary start that may overlap with the range.
-    fn starts_in(&self, hour: Hour, summary: &HourSummary<'_>) -> Option<Range<UnixMicros>> {
-        let of_group = |spans: &[Range<UnixMicros>]| {
+    fn starts_in(&self, hour: Hour, summary: &HourSummary<'_>) -> Option<TimeRange> {
+        let of_group = |spans: &[TimeRange]| {
             let first = spans.iter().find(|span| span.end >= self.range.start)?;
-            Some(first.start..spans.last()?.end + INSTANT)
+            Some(TimeRange::new(first.start, spans.last()?.end + INSTANT))
         };
         let all = summary.groups.iter().filter_map(|group| of_group(&group.spans));
-        let all = all.reduce(|all, one| all.start.min(one.start)..all.end.max(one.end))?;
-        Some(both(&both(&all, &hour.time()), &(UnixMicros::MIN..self.range.end)))
+        let all = all.reduce(TimeRange::hull)?;
+        Some(all.cut_to(hour.time()).cut_to(TimeRange::new(UnixMicros::MIN, self.range.end)))
     }
 
     /// `visit` sees only the groups that may have a match.
     fn summaries(
         &self,
         camera: &IndexedCamera,
-        starts: &Range<UnixMicros>,
+        starts: TimeRange,
         may_have_text: impl Fn(Hour) -> bool,
         mut visit: impl FnMut(Hour, &HourSummary<'_>) -> Result<()>,
     ) -> Result<()> {
@@ -305,8 +294,4 @@ impl<'a> Reading<'a> {
             }
         })
     }
-}
-
-fn both(one: &Range<UnixMicros>, other: &Range<UnixMicros>) -> Range<UnixMicros> {
-    one.start.max(other.start)..one.end.min(other.end)
 }

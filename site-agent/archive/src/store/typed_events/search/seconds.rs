@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::events::{Area, TypedEvent, kinds};
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::{RECORD_LENGTH_MAX, Reading};
 use crate::events::{Amounts, BestEvents, EventOrder, EventRow, Place, Visit};
@@ -26,7 +26,7 @@ impl Reading<'_> {
         // Returns whether a further one can still be on the page.
         let mut take = |visit: Visit| {
             let wanted = best.starts();
-            if wanted.contains(&visit.time.start) {
+            if wanted.contains(visit.time.start) {
                 best.insert(visit.of(event.clone()));
             }
             match order {
@@ -45,8 +45,8 @@ impl Reading<'_> {
 
     /// How much motion there was in each step.
     pub(super) fn amounts(&self, camera: &IndexedCamera, step: Duration) -> Result<Vec<u8>> {
-        let mut amounts = Amounts::new(&self.range, step);
-        for starts in self.candidates(camera, UnixMicros::MIN..self.range.end)? {
+        let mut amounts = Amounts::new(self.range, step);
+        for starts in self.candidates(camera, TimeRange::new(UnixMicros::MIN, self.range.end))? {
             self.scan(camera.keys.events(starts), EventOrder::Oldest, |key, value| {
                 let row = camera.keys.row(key, value)?;
                 if row.kind == kinds::MOTION
@@ -74,15 +74,16 @@ impl Reading<'_> {
     ) -> Result<bool> {
         let (area, order, mut has_places) =
             ((self.area(), self.area().cells()), self.matcher.search.order, false);
-        let keys =
-            camera.keys.places(row, row.start.max(self.range.start) - RECORD_LENGTH_MAX..self.range.end);
+        let keys = camera
+            .keys
+            .places(row, TimeRange::new(row.start.max(self.range.start) - RECORD_LENGTH_MAX, self.range.end));
         self.scan(keys, order, |key, value| {
             let place = Place::decode(value).ok_or_else(|| damaged_row(key))?;
             has_places = true;
             if row.moved.is_some() && !matches!(place, Place::Seconds(_)) {
                 return Ok(true);
             }
-            let mut seconds = place.visits(camera.keys.record_start_in(key), area, &self.range).into_iter();
+            let mut seconds = place.visits(camera.keys.record_start_in(key), area, self.range).into_iter();
             Ok(match order {
                 EventOrder::Newest => seconds.rev().all(&mut take),
                 EventOrder::Oldest => seconds.all(&mut take),

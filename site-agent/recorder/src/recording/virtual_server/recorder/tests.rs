@@ -4,8 +4,8 @@ use bytes::Bytes;
 use media::{ArrivalTime, VideoCodec, VideoFrame, VideoTrack};
 use timeline::coverage::{SpanKind, totals};
 use timeline::{TimelineContext, timeline};
-use wire::Seq;
 use wire::proto::entry::Kind;
+use wire::{Seq, TimeRange};
 
 use super::writing::DETAIL_BYTES_MAX;
 use super::*;
@@ -99,7 +99,7 @@ fn timeline_of_a_clock_set_by(by_us: i64) -> Vec<(i64, i64, String)> {
     recorder.finish_segment();
     let began = BOOTED + 10 * S + by_us;
     assert_eq!(archive.ledger(&ledger(1)).unwrap().opened(), UnixMicros(began), "by the clock as it is now");
-    let range = (UnixMicros(began - S), UnixMicros(began + 6 * S));
+    let range = TimeRange::from_micros(began - S, began + 6 * S);
     let present = TimelineContext { now: UnixMicros(began + 7 * S), ..TimelineContext::default() };
     let shown =
         timeline(&archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, present).unwrap();

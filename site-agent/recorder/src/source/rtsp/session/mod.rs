@@ -3,13 +3,12 @@
 mod setup;
 
 use std::net::SocketAddr;
-use std::ops::Range;
 use std::time::Duration;
 
 use input::url::ControlUrls;
 use media::AudioTrack;
 use url::Url;
-use wire::UnixMicros;
+use wire::{TimeRange, UnixMicros};
 
 use super::client::Request;
 use super::describe::{Answered, SessionOptions, describe_live, describe_replay};
@@ -196,7 +195,7 @@ impl Described {
     }
 
     /// Plays a period of the camera's clock, widened to whole seconds, as fast as it is read.
-    pub(crate) async fn replay(mut self, period: &Range<UnixMicros>) -> Result<Playing, RtspError> {
+    pub(crate) async fn replay(mut self, period: TimeRange) -> Result<Playing, RtspError> {
         let (from, until) =
             (clock_time(period.start), clock_time(period.end + Duration::from_micros(999_999)));
         let headers = format!("{REQUIRE_REPLAY}Range: clock={from}-{until}\r\nRate-Control: no\r\n");

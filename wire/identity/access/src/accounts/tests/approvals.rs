@@ -1,10 +1,11 @@
 //! What limited roles show, and what an approval adds.
 
+use wire::TimeRange;
+
 use super::*;
 use crate::{ApprovalCommand, ApprovalRequest, ApprovalRequired, ApprovalRule};
 
-const FOOTAGE: (UnixMicros, UnixMicros) =
-    (UnixMicros(NOW.0 - 9_000_000_000), UnixMicros(NOW.0 - 8_000_000_000));
+const FOOTAGE: TimeRange = TimeRange::from_micros(NOW.0 - 9_000_000_000, NOW.0 - 8_000_000_000);
 
 fn limited(limits: &str) -> Grant {
     Grant { limits: serde_json::from_str(limits).unwrap(), export: true, ..viewer_of(Scope::All) }
@@ -36,7 +37,8 @@ fn with_request() -> Accounts {
             .unwrap();
         apply(&mut accounts, ApprovalCommand::ConfirmApprover { user }).unwrap();
     }
-    let (cameras, (from_us, to_us)) = (["till-1".into(), "office".into()].into(), FOOTAGE);
+    let (cameras, TimeRange { start: from_us, end: to_us }) =
+        (["till-1".into(), "office".into()].into(), FOOTAGE);
     let request = ApprovalRequest {
         site: site("shop"),
         cameras,
@@ -67,7 +69,7 @@ fn the_minutes_of_one_role_do_not_apply_to_the_cameras_of_another() {
     let sees = |camera, ago_s| {
         caller
             .sight(Right::View, &site("shop"), camera, NOW)
-            .map(|sight| sight.covers((NOW - Duration::from_secs(ago_s), NOW)))
+            .map(|sight| sight.covers(TimeRange::new(NOW - Duration::from_secs(ago_s), NOW)))
     };
     assert_eq!(
         [sees("till-2", 300), sees("till-2", 301), sees("door", 1), sees("door-2", 1)],
