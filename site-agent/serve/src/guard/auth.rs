@@ -143,9 +143,9 @@ async fn permit(
         return Err(ApiError::new(ErrorKind::CrossSiteRequest, detail));
     }
     // An unknown path has no route: the answer is 404.
-    let Ok((path, parameters)) = request.extract_parts::<(MatchedPath, RawPathParams)>().await else {
-        return Ok(None);
-    };
+    let Ok(path) = request.extract_parts::<MatchedPath>().await else { return Ok(None) };
+    let parameters = request.extract_parts::<RawPathParams>().await;
+    let parameters = parameters.map_err(|error| ApiError::invalid("path", error))?;
     if caller.must_enrol() {
         let detail = "this hub requires a second factor: sign in with a browser, and set one up";
         return match ENROLMENT_ROUTES.contains(&path.as_str()) {

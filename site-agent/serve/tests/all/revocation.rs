@@ -100,3 +100,18 @@ async fn downloads_break_off_with_their_token_right_or_link() {
     // More than the buffers on its way hold.
     stays.read_exact(&mut vec![0; 32 << 20]).await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_path_that_is_no_text_reaches_no_handler_without_a_check_of_rights() {
+    let scene = Scene::empty().await;
+    let grants = Arc::new(Grants::default());
+    grants.0.lock().insert("operator", Grant::new(Role::Operator, Scope::All, true));
+    let server = scene
+        .serve_with(|routes| {
+            routes.authenticator = grants.clone();
+            routes.operations = OpenApiRouter::default().route("/any/{name}", get(|| async { "secret" }));
+        })
+        .await;
+    assert_eq!(server.request("GET", "/api/v1/any/a?token=operator", "").await.status, 403);
+    assert_eq!(server.request("GET", "/api/v1/any/%FF?token=operator", "").await.status, 400);
+}
