@@ -15,7 +15,6 @@ use service::secret_memory;
 use service::state_file::{StateFile, VersionedState};
 use service::workers::{Worker, Workers};
 use tokio::sync::watch;
-use wire::TimeRange;
 use wire::footage_key::RecoveryFingerprint;
 use wire::text::format_error_chain;
 

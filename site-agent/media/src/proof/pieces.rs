@@ -9,7 +9,7 @@ use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{Fragment, GapCause, Receipt, Segment};
 use wire::signing::{self, EntryPlace, SignatureError, verify_entry, verify_receipt};
-use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, TimeRange};
+use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId};
 
 use super::periods::Period;
 use super::report::{Finding, FindingKind};

@@ -6,7 +6,6 @@ use std::time::Duration;
 use api::status::human;
 use playback::export::Selection;
 use timeline::coverage::{RecordingCompleteness, Span, SpanKind};
-use wire::TimeRange;
 
 use crate::context::stand_ins::StandIn;
 
