@@ -1,7 +1,7 @@
 //! Makes the condensed recordings of several archives comparable.
 //!
 //! A condensed recording has the state of its first segment, and an archive splits it only by what it knows itself. So where
-//! another archive knows of a loss in the middle of one, all are asked again with that border.
+//! another archive knows of a loss in the middle of a recording, all archives are asked again with that border.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,10 +11,11 @@ use super::StreamFacts;
 use super::condensed::Border;
 use crate::coverage::Tombstone;
 
-/// Beyond this many in one stream and range, footage that is lost may show as arriving.
+/// The most borders that are sent for one stream and range. Beyond them, footage that is lost may show as arriving.
 const BORDERS_MAX: usize = 10_000;
 
-/// The borders of losses that lie inside a recording whose footage its archive lacks.
+/// Returns the borders of losses that lie inside a recording whose footage its archive lacks. `all` has the facts of each
+/// archive.
 pub(crate) fn missed(all: &[StreamFacts]) -> Vec<Border> {
     if all.len() < 2 {
         return Vec::new();
@@ -23,11 +24,17 @@ pub(crate) fn missed(all: &[StreamFacts]) -> Vec<Border> {
     let borders: BTreeSet<_> = losses.flat_map(borders_of).collect();
     let mut missed = BTreeSet::new();
     for facts in all {
-        let is_present: BTreeMap<_, _> =
-            facts.recordings.iter().map(|one| ((&one.ledger, one.seq.0), one.present)).collect();
+        let is_present: BTreeMap<_, _> = facts
+            .recordings
+            .iter()
+            .map(|recording| ((&recording.ledger, recording.seq.0), recording.present))
+            .collect();
         missed.extend(borders.iter().filter(|border| {
+            let (ledger, seq) = **border;
             let around = is_present.range(..=**border).next_back();
-            around.is_some_and(|(first, present)| first.0 == border.0 && first.1 < border.1 && !present)
+            around.is_some_and(|(&(its_ledger, first_seq), present)| {
+                its_ledger == ledger && first_seq < seq && !present
+            })
         }));
     }
     missed
@@ -37,6 +44,7 @@ pub(crate) fn missed(all: &[StreamFacts]) -> Vec<Border> {
         .collect()
 }
 
+/// Returns the first seq of each range of a loss, and the first seq after that range.
 fn borders_of(loss: &Tombstone) -> impl Iterator<Item = (&LedgerId, u64)> {
     loss.seqs.iter().flat_map(|seqs| [seqs.start, seqs.end]).map(|seq| (&loss.ledger, seq))
 }

@@ -3,20 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::footage::OtherDevicePeriod;
+use archive::extent::{Extent, ExtentKind};
+use archive::{ArchiveError, ArchiveReader, LedgerRecord, Result, in_ranges};
 use wire::{
     LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, TimeRange, UnixMicros, proto,
 };
 
-use super::writer::Writer;
+use super::writer::EntryWriter;
 use crate::coverage::{GapEntry, PrunedFootage, RecordedSegment, StreamHistory, Tombstone};
-use archive::extent::{Extent, ExtentKind};
-use archive::{ArchiveError, ArchiveReader, LedgerRecord, Result, in_ranges};
 
 /// An entry at which a recording begins, whatever the state of its predecessor.
 pub(crate) type Border = (LedgerId, u64);
 
-/// What is known besides the history.
-pub(crate) struct Besides {
+/// What [`read`] finds that has no place in a [`StreamHistory`].
+pub(crate) struct Extras {
     /// The runs that are a standby's.
     pub(crate) standbys: BTreeSet<OriginId>,
     /// The entries whose footage is damaged or on a missing disk.
@@ -24,15 +24,15 @@ pub(crate) struct Besides {
     pub(crate) other_devices: Vec<OtherDevicePeriod>,
 }
 
-/// Adds the recordings, gaps and deletions in `from..to`.
+/// Adds the recordings, gaps and deletions in `range` to `history`. Recordings are also split at `borders`.
 pub(crate) fn read(
     archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
     range: TimeRange,
     borders: &[Border],
     history: &mut StreamHistory,
-) -> Result<Besides> {
-    // Records first: then footage that they call deleted has its tombstone among the extents.
+) -> Result<Extras> {
+    // The ledgers' records are read first: footage that they call deleted then has its tombstone among the extents.
     let records =
         BTreeMap::from_iter(archive.map_stream_ledgers((site, stream), |ledger, record| {
             Some((ledger.origin, LedgerState::of(record)))
@@ -52,7 +52,7 @@ pub(crate) fn read(
                     .extend(other.map(|other| OtherDevicePeriod::of(other, extent.start(), extent.end())));
                 footage.entry(origin).or_default().push((SegmentNumber(number), extent));
             }
-            _ => add(history, LedgerId { origin, stream: stream.clone() }, record, extent),
+            _ => add_extent(history, LedgerId { origin, stream: stream.clone() }, record, extent),
         }
     }
     let mut unreadable = Vec::new();
@@ -60,17 +60,18 @@ pub(crate) fn read(
         let ledger = LedgerId { origin, stream: stream.clone() };
         let Some(record) = records[&origin].record.as_deref() else { continue };
         let mut boundaries = boundaries(&ledger, record, history);
-        boundaries.extend(borders.iter().filter(|(of, _)| *of == ledger).map(|(_, seq)| seq));
+        boundaries.extend(borders.iter().filter(|(its_ledger, _)| *its_ledger == ledger).map(|(_, seq)| seq));
         let seqs = record.damaged().union(&record.away());
         if !seqs.is_empty() {
-            let (ledger, cause) = (ledger.clone(), proto::GapCause::Unspecified);
+            let ledger = ledger.clone();
+            let cause = proto::GapCause::Unspecified;
             unreadable.push(Tombstone { ledger, seqs, start: range.start, end: range.end, cause });
         }
         let mut splitter = ExtentSplitter { archive, ledger, record, boundaries, pruned: record.pruned() };
         history.recordings.extend(splitter.split_all(&extents, range)?);
     }
     let standbys = records.into_iter().filter(|(_, record)| record.by_standby).map(|(origin, _)| origin);
-    Ok(Besides { standbys: standbys.collect(), unreadable, other_devices })
+    Ok(Extras { standbys: standbys.collect(), unreadable, other_devices })
 }
 
 /// Adds what is known of pruned entries to a history that was read from the remaining ones.
@@ -80,25 +81,28 @@ pub(crate) fn add_pruned(
     range: TimeRange,
     history: &mut StreamHistory,
 ) -> Result<()> {
-    for (origin, extent) in archive.extents((site, stream), range)?.into_iter().filter(|(_, one)| one.pruned)
+    for (origin, extent) in
+        archive.extents((site, stream), range)?.into_iter().filter(|(_, extent)| extent.pruned)
     {
         let ledger = LedgerId { origin, stream: stream.clone() };
         if let Some(record) = archive.ledger(&ledger) {
-            add(history, ledger, &LedgerState::of(&record), extent);
+            add_extent(history, ledger, &LedgerState::of(&record), extent);
         }
     }
     history.card_gaps.sort_by_key(|gap| gap.start);
     Ok(())
 }
 
-/// What a timeline needs of a ledger's record. Of the many runs of past years that is little.
+/// What a timeline needs of a ledger's record. It needs little of the many runs of past years, whose entries are pruned.
 struct LedgerState {
+    /// Whether extents describe all of the ledger's entries.
     has_extents: bool,
     by_site: bool,
     by_standby: bool,
+    /// Whether this machine has written the ledger as a standby or partner.
     is_recorded_here: bool,
     acked_ranges: Vec<proto::Range>,
-    /// Unless all entries are pruned.
+    /// The whole record, or `None` if all entries are pruned.
     record: Option<Box<LedgerRecord>>,
 }
 
@@ -115,10 +119,13 @@ impl LedgerState {
     }
 }
 
-/// Adds a gap, a deletion, or segments that are pruned.
-fn add(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerState, extent: Extent) {
-    let (seqs, start, end, by_site) = (extent.seqs(), extent.start(), extent.end(), record.by_site);
-    let writer = Writer::of(ledger.origin, record.is_recorded_here);
+/// Adds an extent to the history: a gap, a deletion, or segments that are pruned.
+fn add_extent(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerState, extent: Extent) {
+    let seqs = extent.seqs();
+    let start = extent.start();
+    let end = extent.end();
+    let by_site = record.by_site;
+    let writer = EntryWriter::of(ledger.origin, record.is_recorded_here);
     match extent.kind {
         Some(ExtentKind::Segments(_)) => {
             let acked = in_ranges(&record.acked_ranges, Seq(seqs.start));
@@ -136,13 +143,15 @@ fn add(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerState, exte
     }
 }
 
-/// The entries whose state may differ from that of their predecessor.
+/// Returns the seqs of the entries whose state may differ from that of their predecessor.
 fn boundaries(ledger: &LedgerId, record: &LedgerRecord, history: &StreamHistory) -> BTreeSet<u64> {
     let LedgerRecord { present_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges, .. } = record;
     let states =
         [present_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges].into_iter().flatten();
     let tombstones = history.gone.iter().chain(&history.gone_at_partner);
-    let deleted = tombstones.filter(|one| one.ledger == *ledger).flat_map(|one| one.seqs.iter());
+    let deleted = tombstones
+        .filter(|tombstone| tombstone.ledger == *ledger)
+        .flat_map(|tombstone| tombstone.seqs.iter());
     let ranges = states.map(|range| range.start..range.end).chain(deleted);
     ranges.flat_map(|range| [range.start, range.end]).chain([record.next]).collect()
 }
@@ -153,10 +162,11 @@ struct ExtentSplitter<'a> {
     ledger: LedgerId,
     record: &'a LedgerRecord,
     boundaries: BTreeSet<u64>,
-    /// These have extents of their own.
+    /// The entries that are pruned. They are skipped, since they have extents of their own.
     pruned: RangeSet,
 }
 
+/// A segment at which an extent is split, or with which it begins.
 #[derive(Clone, Copy)]
 struct SegmentAt {
     seq: Seq,
@@ -166,6 +176,8 @@ struct SegmentAt {
 }
 
 impl ExtentSplitter<'_> {
+    /// Returns the recordings of all extents, each of which comes with the number of its first segment. It starts again if it
+    /// fails after more entries were pruned.
     fn split_all(
         &mut self,
         extents: &[(SegmentNumber, Extent)],
@@ -186,6 +198,7 @@ impl ExtentSplitter<'_> {
         }
     }
 
+    /// Adds the recordings of one extent that reach into `range`. `first` is the number of the extent's first segment.
     fn split(
         &self,
         extent: &Extent,
@@ -221,22 +234,26 @@ impl ExtentSplitter<'_> {
         Ok(())
     }
 
+    /// Returns the first of these entries that is a segment. It fails if it meets an entry that is missing.
     fn first_segment(&self, seqs: impl Iterator<Item = u64>) -> Result<Option<SegmentAt>> {
         for seq in seqs.map(Seq) {
             let missing =
                 || ArchiveError::Damaged(format!("{} entry {seq}", self.ledger), "it is missing".into());
             if let Some(segment) = self.archive.entry(&self.ledger, seq)?.ok_or_else(missing)?.segment() {
-                let (start, end) = (UnixMicros(segment.start_us), UnixMicros(segment.end_us));
+                let start = UnixMicros(segment.start_us);
+                let end = UnixMicros(segment.end_us);
                 return Ok(Some(SegmentAt { seq, number: SegmentNumber(segment.number), start, end }));
             }
         }
         Ok(None)
     }
 
+    /// Makes a recording that covers `time` and has the state of its first segment, whose entry is `seq`.
     fn recording(&self, seq: Seq, segment: SegmentNumber, time: TimeRange) -> RecordedSegment {
         let record = self.record;
-        let [present, damaged, gone] = [&record.present_ranges, &record.damaged_ranges, &record.gone_ranges]
-            .map(|seqs| in_ranges(seqs, seq));
+        let present = in_ranges(&record.present_ranges, seq);
+        let damaged = in_ranges(&record.damaged_ranges, seq);
+        let gone = in_ranges(&record.gone_ranges, seq);
         RecordedSegment {
             ledger: self.ledger.clone(),
             seq,
@@ -250,7 +267,7 @@ impl ExtentSplitter<'_> {
             acked: in_ranges(&record.acked_ranges, seq),
             missing: record.ended && !present && !damaged && !gone,
             by_site: record.is_recorded_by_site(),
-            // These only choose among recordings with the same state.
+            // These two fields only choose among recordings with the same state.
             received: None,
             clock_checked: true,
         }

@@ -1,5 +1,8 @@
 //! The ledgers of cards and partners in the timeline of a real archive. Segment n is recorded from 10 n to 10 n + 4 s.
 
+use archive::fixtures::{append, gap, ledger, open_ledger, record, segment, site};
+use archive::unfinished::NoUnfinishedSegments;
+use archive::{ArchiveChange, LedgerSender, VaultArchive, VaultChange};
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
@@ -8,9 +11,6 @@ use wire::{LedgerId, OriginKind, RangeSet, TimeRange, UnixMicros};
 use super::*;
 use crate::coverage::{Viewpoint, cause_name, summary};
 use crate::runs::SiteRunIndex;
-use archive::fixtures::{append, gap, ledger, open_ledger, record, segment, site};
-use archive::unfinished::NoUnfinishedSegments;
-use archive::{ArchiveChange, LedgerSender, VaultArchive, VaultChange};
 
 const S: i64 = 1_000_000;
 

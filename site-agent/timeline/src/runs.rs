@@ -4,16 +4,16 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, TimeRange, UnixMicros};
-
-use crate::coverage::{ENTRY_DELAY_MAX, RecorderRun, RunEndReason, TAKEOVER_WITHIN};
 use archive::extent::ExtentKind;
 use archive::ledger_ending::{LedgerEnding, STOPPED};
 use archive::{ArchiveReader, LedgerRecord, Result};
+use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, TimeRange, UnixMicros};
+
+use crate::coverage::{ENTRY_DELAY_MAX, RecorderRun, RunEndReason, TAKEOVER_WITHIN};
 
 /// How many entries to search backwards for the last segment or gap; there may be other events after it.
 const LOOK_BACK: u64 = 512;
-/// How long before a ledger's latest entry to search for the last segment or gap, if too many entries follow that.
+/// How long before a ledger's latest entry to search for the last segment or gap, if more than [`LOOK_BACK`] entries follow it.
 const RECENT: Duration = Duration::from_secs(600);
 /// When a recorder is stopped, its streams write their last entries within this time.
 const STOPPING: Duration = Duration::from_secs(10);
@@ -22,24 +22,27 @@ const STOPPING: Duration = Duration::from_secs(10);
 pub struct SiteRunIndex<'a> {
     archive: &'a ArchiveReader,
     site: SiteId,
-    ledgers: BTreeMap<StreamId, Vec<Ledger>>,
+    ledgers: BTreeMap<StreamId, Vec<LedgerSummary>>,
     own: BTreeMap<OriginId, OwnRun>,
-    /// When runs were stopped, for those that were already looked up.
+    /// Caches the results of [`Self::stopped_at`].
     stopped: RefCell<BTreeMap<OriginId, Option<UnixMicros>>>,
 }
 
-/// The relevant part of a ledger's record.
+/// The part of a ledger's record that is needed to describe its run.
 #[derive(Clone)]
-struct Ledger {
+struct LedgerSummary {
     id: LedgerId,
+    /// The seq of the next entry.
     next: u64,
     opened: UnixMicros,
+    /// The latest time in any entry since the clock was last adjusted.
     last: UnixMicros,
     ended: bool,
+    /// Whether the site's own recorder has written the ledger.
     by_site: bool,
 }
 
-/// A run of the site's own recorder.
+/// A run of the site's own recorder, over the ledgers of all its streams.
 #[derive(Clone, Copy)]
 struct OwnRun {
     opened: UnixMicros,
@@ -49,13 +52,16 @@ struct OwnRun {
 
 /// The runs that explain a range of a stream.
 pub struct RecorderRuns {
+    /// The runs that have recorded the stream.
     pub of_stream: Vec<RecorderRun>,
-    /// See [`crate::coverage::StreamHistory::runs_without`].
+    /// When runs of the site's own recorder began that didn't include the stream. See
+    /// [`crate::coverage::StreamHistory::runs_without`].
     pub without: Vec<UnixMicros>,
 }
 
-impl Ledger {
-    /// `None` for salvaged footage and a card's, which aren't a recorder's run. A partner's is one only at the partner.
+impl LedgerSummary {
+    /// Returns `None` for the ledgers of salvaged footage and of cards, which aren't a recorder's run. A partner's ledger counts
+    /// as a run only at the partner.
     fn of(id: &LedgerId, record: &LedgerRecord) -> Option<Self> {
         let is_run = match id.origin.kind() {
             OriginKind::Recorder => !record.salvage,
@@ -76,8 +82,8 @@ impl Ledger {
 impl<'a> SiteRunIndex<'a> {
     pub fn of(archive: &'a ArchiveReader, site: &SiteId) -> Self {
         let mut own: BTreeMap<OriginId, OwnRun> = BTreeMap::new();
-        let mut ledgers: BTreeMap<StreamId, Vec<Ledger>> = BTreeMap::new();
-        for ledger in archive.map_site_ledgers(site, Ledger::of) {
+        let mut ledgers: BTreeMap<StreamId, Vec<LedgerSummary>> = BTreeMap::new();
+        for ledger in archive.map_site_ledgers(site, LedgerSummary::of) {
             if ledger.by_site {
                 let new = OwnRun { opened: ledger.opened, last: ledger.last, ended: ledger.ended };
                 let run = own.entry(ledger.id.origin).or_insert(new);
@@ -94,8 +100,8 @@ impl<'a> SiteRunIndex<'a> {
         self.archive
     }
 
-    /// The runs in the range, and the last ones before it. `configured`: does the site currently record
-    /// this stream, according to its configuration?
+    /// Returns the stream's runs in the range, and the last ones before it. `configured` says whether the site currently records
+    /// this stream, according to its configuration.
     pub fn of_stream(
         &self,
         stream: &StreamId,
@@ -112,7 +118,7 @@ impl<'a> SiteRunIndex<'a> {
         let (before, reaching): (Vec<_>, Vec<_>) =
             ledgers.into_iter().partition(|ledger| ledger.ended && ledger.last < range.start);
         let mut runs = Vec::new();
-        let mut add = |ledger: &Ledger| -> Result<bool> {
+        let mut add = |ledger: &LedgerSummary| -> Result<bool> {
             let run = self.run(ledger, now)?;
             let is_run = run.is_some();
             if !is_run {
@@ -138,7 +144,7 @@ impl<'a> SiteRunIndex<'a> {
         }
         let mut without = Vec::new();
         for (origin, run) in &self.own {
-            // Some of its ledgers may have been rejected here.
+            // A run that goes on may record the stream without a ledger here, since some of its ledgers may have been rejected.
             let may_record = configured && !run.ended;
             let is_absent = run.opened < range.end && !may_record && !origins.contains(origin);
             if is_absent && !self.crashed_while_starting(*origin, run)? {
@@ -148,21 +154,22 @@ impl<'a> SiteRunIndex<'a> {
         Ok(RecorderRuns { of_stream: runs, without })
     }
 
-    /// Such a run may have had streams that wrote no entry. The hub never learns of those.
+    /// Returns whether a run ended without being stopped, within [`ENTRY_DELAY_MAX`] of its start. Such a run may have had
+    /// streams that wrote no entry, and the hub never learns of those streams.
     fn crashed_while_starting(&self, origin: OriginId, run: &OwnRun) -> Result<bool> {
         Ok(run.ended && run.last.since(run.opened) < ENTRY_DELAY_MAX && self.stopped_at(origin)?.is_none())
     }
 
-    /// `None` if it has never recorded: retention also opens ledgers, for cameras that don't exist any
-    /// more.
-    fn run(&self, ledger: &Ledger, now: UnixMicros) -> Result<Option<RecorderRun>> {
-        let words = self.read_ending(ledger)?;
+    /// Describes the run that wrote a ledger. Returns `None` if the ledger has never recorded: retention also opens ledgers, for
+    /// cameras that don't exist any more.
+    fn run(&self, ledger: &LedgerSummary, now: UnixMicros) -> Result<Option<RecorderRun>> {
+        let ending = self.read_ending(ledger)?;
         // A recorder has written its first entry by then.
         let is_silent = ledger.ended || now.since(ledger.opened) > ENTRY_DELAY_MAX;
-        if !words.by_recorder && ledger.next > 0 && is_silent && !self.begins_with_recorder(ledger)? {
+        if !ending.by_recorder && ledger.next > 0 && is_silent && !self.begins_with_recorder(ledger)? {
             return Ok(None);
         }
-        let last = match words.last_us {
+        let last = match ending.last_us {
             Some(last_us) => UnixMicros(last_us),
             // There may be a segment or gap further back. If it isn't recent, use the time of the latest event.
             None if ledger.next > LOOK_BACK => self.recent_end(ledger)?.unwrap_or(ledger.last),
@@ -170,14 +177,14 @@ impl<'a> SiteRunIndex<'a> {
             None => ledger.opened,
         };
         let last = last.max(ledger.opened);
-        // All streams of a run are stopped at the same time, so one that reports this also speaks for those
-        // that couldn't.
-        let others = match ledger.ended && ledger.by_site {
+        // All streams of a run are stopped at the same time, so a stream that reports this also speaks for the
+        // streams that couldn't.
+        let run_stopped = match ledger.ended && ledger.by_site {
             true => self.stopped_at(ledger.id.origin)?.filter(|at| *at + STOPPING >= last),
             false => None,
         };
-        let end = match words.stopped_us.map(UnixMicros).or(others) {
-            _ if words.removed => Some(RunEndReason::CameraRemoved),
+        let end = match ending.stopped_us.map(UnixMicros).or(run_stopped) {
+            _ if ending.removed => Some(RunEndReason::CameraRemoved),
             Some(_) => Some(RunEndReason::Stopped),
             None => ledger.ended.then_some(RunEndReason::Crashed),
         };
@@ -196,8 +203,9 @@ impl<'a> SiteRunIndex<'a> {
         }))
     }
 
-    /// Returns the text of the event with which the recorder has stopped, if that is its last entry and has one.
-    fn stop_note(&self, ledger: &Ledger) -> Result<Option<String>> {
+    /// Returns the text of the event with which the recorder has stopped, if that event is the ledger's last entry and has a
+    /// text.
+    fn stop_note(&self, ledger: &LedgerSummary) -> Result<Option<String>> {
         let last = self.archive.entry(&ledger.id, Seq(ledger.next.saturating_sub(1)))?;
         Ok(match last.as_ref().and_then(|entry| entry.kind()) {
             Some(wire::proto::entry::Kind::Event(event))
@@ -209,7 +217,7 @@ impl<'a> SiteRunIndex<'a> {
         })
     }
 
-    /// When any stream of a run was stopped without writing anything afterwards.
+    /// Returns the latest time at which any stream of a run was stopped without writing anything afterwards.
     fn stopped_at(&self, origin: OriginId) -> Result<Option<UnixMicros>> {
         if let Some(known) = self.stopped.borrow().get(&origin) {
             return Ok(*known);
@@ -222,19 +230,21 @@ impl<'a> SiteRunIndex<'a> {
         Ok(stopped)
     }
 
-    /// Searches backwards for the last segment or gap.
-    fn read_ending(&self, ledger: &Ledger) -> Result<LedgerEnding> {
-        let (mut ending, mut next) = (LedgerEnding::default(), ledger.next);
+    /// Reads how a ledger ends, by searching backwards for the last segment or gap, for at most [`LOOK_BACK`] steps.
+    fn read_ending(&self, ledger: &LedgerSummary) -> Result<LedgerEnding> {
+        let mut ending = LedgerEnding::default();
+        let mut next = ledger.next;
         for _ in 0..LOOK_BACK {
             let Some(seq) = next.checked_sub(1).filter(|_| ending.last_us.is_none()) else { break };
             let Some((first, earlier)) = self.archive.ending_at(&ledger.id, Seq(seq))? else { break };
-            (ending, next) = (earlier.followed_by(ending), first.0);
+            ending = earlier.followed_by(ending);
+            next = first.0;
         }
         Ok(ending)
     }
 
     /// Finds the end of the last segment or gap by its time, since an import can put thousands of events after it.
-    fn recent_end(&self, ledger: &Ledger) -> Result<Option<UnixMicros>> {
+    fn recent_end(&self, ledger: &LedgerSummary) -> Result<Option<UnixMicros>> {
         let recent = TimeRange::new(ledger.last - RECENT, ledger.last);
         let extents = self.archive.extents((&self.site, &ledger.id.stream), recent)?;
         let recorded = extents.iter().filter(|(origin, extent)| {
@@ -244,7 +254,7 @@ impl<'a> SiteRunIndex<'a> {
     }
 
     /// Was the ledger written by a recorder, although its last entries are all about deletions?
-    fn begins_with_recorder(&self, ledger: &Ledger) -> Result<bool> {
+    fn begins_with_recorder(&self, ledger: &LedgerSummary) -> Result<bool> {
         if ledger.next <= LOOK_BACK {
             return Ok(false);
         }

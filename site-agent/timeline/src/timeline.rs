@@ -3,27 +3,27 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::footage::OtherDevicePeriod;
+use archive::unfinished::UnfinishedSegments;
+use archive::{ArchiveReader, DoubtedFootage, Result};
 use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, TimeRange};
 
+use crate::condensed;
 use crate::coverage::{
     RecordedSegment, RecordingCompleteness, RecordingOverlap, Span, SpanKind, StreamHistory, UnseenPeriod,
     conflicts, coverage_spans, mark_unseen, with_bursts,
 };
-use archive::unfinished::UnfinishedSegments;
-use archive::{ArchiveReader, DoubtedFootage, Result};
-
-use crate::condensed;
 use crate::doubted::MisdatedFootage;
 use crate::facts::{Detail, FactsQuery, StreamFacts, TimelineContext};
 use crate::recorders::{Recorders, RunFootage};
 use crate::runs::SiteRunIndex;
 
+/// The timeline of a stream in a range of time: for each time, the segment that is shown, or why there is none.
 #[derive(Clone, Debug)]
 pub struct Timeline {
-    /// They are in order and cover the range exactly.
+    /// The parts of the timeline. They are in order and cover the range exactly.
     pub spans: Vec<Span>,
-    /// Segments that are here but not shown, because others cover the same time: from a second recorder, or
-    /// after the clock was set back.
+    /// The number of segments that are here but not shown, because others cover the same time: from a second recorder, or after
+    /// the clock was set back.
     pub hidden: usize,
     /// Times for which the site's own recorder has two recordings.
     pub conflicts: Vec<RecordingOverlap>,
@@ -31,6 +31,7 @@ pub struct Timeline {
     pub frames_lost: Vec<TimeRange>,
     /// How far the recording machine's clock was ahead of the times in the entries, if it was wrong.
     pub clock_offsets: BTreeMap<(LedgerId, Seq), i64>,
+    /// Segments without a duration that are here but not shown. They don't count as `hidden`, and are played all the same.
     hidden_bursts: Vec<RecordedSegment>,
     basis: Basis,
 }
@@ -42,21 +43,21 @@ struct Basis {
     range: TimeRange,
     unseen: Vec<UnseenPeriod>,
     recorders: Recorders,
-    damage: Damage,
+    lost_frames: LostFrames,
     other_devices: Vec<OtherDevicePeriod>,
     doubted: Vec<DoubtedFootage>,
-    /// Of the segments from a card.
+    /// By how many microseconds the times of each segment from a card may be wrong.
     time_errors: BTreeMap<(LedgerId, Seq), u32>,
 }
 
-/// Without the history, which is long and differs between archives that show the same.
+/// Leaves out the history, which is long and differs between archives that show the same timeline.
 impl std::fmt::Debug for Basis {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Basis").field("time_errors", &self.time_errors).finish_non_exhaustive()
     }
 }
 
-/// The timeline of `from..to`, by one archive alone.
+/// Calculates the timeline of a range from one archive alone.
 pub fn timeline(
     archive: &ArchiveReader,
     tails: &dyn UnfinishedSegments,
@@ -69,7 +70,8 @@ pub fn timeline(
     Ok(Timeline::of(facts, &[], range, context))
 }
 
-/// The recordings, gaps and deletions in a range. Adjoining segments with the same state are one recording, so months are cheap.
+/// Reads the recordings, gaps and deletions in a range. Adjoining segments with the same state are one recording, so months are
+/// cheap.
 pub fn condensed_history(
     archive: &ArchiveReader,
     stream: (&SiteId, &StreamId),
@@ -81,13 +83,15 @@ pub fn condensed_history(
 }
 
 impl Timeline {
+    /// Calculates a timeline from facts with single segments. `unseen` has the times for which an archive can't be asked.
     pub(crate) fn of(
         mut facts: StreamFacts,
         unseen: &[UnseenPeriod],
         range: TimeRange,
         context: TimelineContext,
     ) -> Self {
-        let (mut damage, mut clock_offsets) = (Damage::new(), BTreeMap::new());
+        let mut lost_frames = LostFrames::new();
+        let mut clock_offsets = BTreeMap::new();
         let mut time_errors = BTreeMap::new();
         let mut recorders =
             Recorders { standbys: std::mem::take(&mut facts.standbys), ..Recorders::default() };
@@ -95,15 +99,16 @@ impl Timeline {
             let key = (note.ledger, note.seq);
             clock_offsets.extend(note.clock_offset_us.map(|offset| (key.clone(), offset)));
             time_errors.extend(note.time_error_us.map(|error| (key.clone(), error)));
-            recorders.moved.extend(note.recorded_by.map(|run| (key.clone(), run)));
+            recorders.recorded_by.extend(note.recorded_by.map(|run| (key.clone(), run)));
             recorders.salvaged.extend(note.is_salvage.then(|| key.clone()));
-            damage.insert(key, note.frames_lost);
+            lost_frames.insert(key, note.frames_lost);
         }
         let doubted = facts.doubted.clone();
         let other_devices = OtherDevicePeriod::joined(std::mem::take(&mut facts.other_devices), range);
-        let (known, unseen) = (context.history(facts), unseen.to_vec());
+        let known = context.history(facts);
+        let unseen = unseen.to_vec();
         Self::calculate(
-            Basis { known, range, unseen, recorders, damage, doubted, other_devices, time_errors },
+            Basis { known, range, unseen, recorders, lost_frames, doubted, other_devices, time_errors },
             clock_offsets,
         )
     }
@@ -112,14 +117,15 @@ impl Timeline {
         let known = &basis.known;
         let spans = mark_unseen(coverage_spans(known, basis.range), &basis.unseen);
         let (bursts, hidden): (Vec<_>, Vec<_>) =
-            hidden(known, &spans).into_iter().partition(|one| one.is_burst());
-        let (hidden, hidden_bursts) = (hidden.len(), bursts.into_iter().cloned().collect());
+            hidden_segments(known, &spans).into_iter().partition(|segment| segment.is_burst());
+        let hidden = hidden.len();
+        let hidden_bursts = bursts.into_iter().cloned().collect();
         let conflicts = conflicts(known, basis.range);
-        let frames_lost = frames_lost(&basis.damage, &spans);
+        let frames_lost = shown_frame_losses(&basis.lost_frames, &spans);
         Self { spans, hidden, conflicts, frames_lost, clock_offsets, hidden_bursts, basis }
     }
 
-    /// Where it has a gap, these periods are elsewhere.
+    /// Marks the parts of its gaps that lie within `periods` as elsewhere.
     pub(crate) fn with_gaps_filled_by(mut self, periods: &[UnseenPeriod]) -> Self {
         let gaps = || self.spans.iter().filter(|span| matches!(span.what, SpanKind::Gap { .. }));
         let in_gaps = periods.iter().flat_map(|period| {
@@ -137,17 +143,17 @@ impl Timeline {
         Self::calculate(self.basis, self.clock_offsets)
     }
 
-    /// The times for which a recorder has had pictures from another device than the camera.
+    /// Returns the times for which a recorder has had pictures from another device than the camera.
     pub fn other_devices(&self) -> &[OtherDevicePeriod] {
         &self.basis.other_devices
     }
 
-    /// Every run that has recorded a part of the range, also if its footage isn't shown.
+    /// Returns every run that has recorded a part of the range, also if its footage isn't shown.
     pub fn runs(&self) -> Vec<RunFootage> {
         self.basis.recorders.runs(&self.basis.known, self.basis.range)
     }
 
-    /// The timeline with the footage of these runs alone.
+    /// Returns the timeline with the footage of the `chosen` runs alone.
     #[must_use]
     pub fn of_runs(self, chosen: &BTreeSet<OriginId>) -> Self {
         let mut basis = self.basis;
@@ -155,31 +161,31 @@ impl Timeline {
         Self::calculate(basis, self.clock_offsets)
     }
 
-    /// The footage whose times are wrong or may be, and that is stored under the range or may have been recorded in it.
+    /// Returns the footage whose times are wrong or may be, and that is stored under the range or may have been recorded in it.
     pub fn doubted(&self) -> &[DoubtedFootage] {
         &self.basis.doubted
     }
 
-    /// Footage that was recorded in its range and is stored under another time, preferably such as fills a gap.
+    /// Returns footage that was recorded in the range and is stored under another time. Footage that fills a gap is preferred.
     pub fn misdated(&self) -> Option<MisdatedFootage> {
         MisdatedFootage::first(&self.basis.doubted, &self.spans, self.basis.range)
     }
 
-    /// All footage that was recorded in its gaps and is stored under other times, in the order of true time.
+    /// Returns all footage that was recorded in the timeline's gaps and is stored under other times, in the order of true time.
     pub fn misdated_in_gaps(&self) -> Vec<MisdatedFootage> {
         MisdatedFootage::in_gaps(&self.basis.doubted, &self.spans)
     }
 
-    /// The timeline with this footage alone.
+    /// Returns the timeline with no other recordings than those of `footage`.
     #[must_use]
     pub fn of_misdated(self, footage: &MisdatedFootage) -> Self {
         let mut basis = self.basis;
-        basis.known.recordings.retain(|one| footage.contains(one.ledger.origin, one.seq));
+        basis.known.recordings.retain(|segment| footage.contains(segment.ledger.origin, segment.seq));
         basis.known.tails.clear();
         Self::calculate(basis, self.clock_offsets)
     }
 
-    /// By how much the times of a card's footage in the range may be wrong. `None` if there is none.
+    /// Returns by how much the times of a card's footage in the range may be wrong, or `None` if the range has no such footage.
     pub fn time_error_us(&self, range: TimeRange) -> Option<u32> {
         let spans = self.spans.iter().skip(self.spans.partition_point(|span| span.end <= range.start));
         let error = |span: &Span| match &span.what {
@@ -193,12 +199,13 @@ impl Timeline {
         spans.take_while(|span| span.start < range.end).filter_map(error).max()
     }
 
-    /// The spans, and an empty one for each segment whose frames all arrived at once and that another has displaced.
+    /// Returns the spans, with an empty span added for each segment whose frames all arrived at once and that another segment has
+    /// displaced.
     pub fn spans_to_play(&self) -> Vec<Span> {
         with_bursts(self.spans.clone(), &self.hidden_bursts)
     }
 
-    /// Where a part of the range is, if that can't be asked: for example "on hub-1, which is down".
+    /// Returns where a part of the range is, if the archive there can't be asked: for example "on hub-1, which is down".
     pub fn elsewhere(&self) -> Option<&str> {
         self.spans.iter().find_map(|span| match &span.what {
             SpanKind::Elsewhere { detail } => Some(detail.as_str()),
@@ -206,7 +213,8 @@ impl Timeline {
         })
     }
 
-    /// The same for the finished form of a segment that is unfinished here, which the spans don't tell.
+    /// Returns where the finished form of a segment that is unfinished here may be, if the archive there can't be asked. The
+    /// spans don't tell this, since they show the unfinished segment as recorded.
     pub fn finished_elsewhere(&self) -> Option<&str> {
         let is_tail =
             |span: &&Span| matches!(span.what, SpanKind::Recorded { place: RecordingCompleteness::Tail, .. });
@@ -218,14 +226,14 @@ impl Timeline {
 }
 
 /// Times at which frames were lost, by segment.
-type Damage = BTreeMap<(LedgerId, Seq), Vec<TimeRange>>;
+type LostFrames = BTreeMap<(LedgerId, Seq), Vec<TimeRange>>;
 
-/// The lost frames in footage that is shown. Adjacent times are merged.
-fn frames_lost(damage: &Damage, spans: &[Span]) -> Vec<TimeRange> {
+/// Returns the times at which frames were lost in footage that is shown. Adjacent times are merged.
+fn shown_frame_losses(lost_frames: &LostFrames, spans: &[Span]) -> Vec<TimeRange> {
     let mut times: Vec<TimeRange> = Vec::new();
     for span in spans {
         let SpanKind::Recorded { ledger, seq: Some(seq), .. } = &span.what else { continue };
-        let lost = damage.get(&(ledger.clone(), *seq)).into_iter().flatten();
+        let lost = lost_frames.get(&(ledger.clone(), *seq)).into_iter().flatten();
         for time in lost.filter_map(|time| time.intersect(span.time())) {
             match times.last_mut() {
                 Some(last) if last.end >= time.start => last.end = time.end,
@@ -236,7 +244,8 @@ fn frames_lost(damage: &Damage, spans: &[Span]) -> Vec<TimeRange> {
     times
 }
 
-fn hidden<'a>(known: &'a StreamHistory, spans: &[Span]) -> Vec<&'a RecordedSegment> {
+/// Returns the segments whose footage is here, but that no span shows.
+fn hidden_segments<'a>(known: &'a StreamHistory, spans: &[Span]) -> Vec<&'a RecordedSegment> {
     let shown: BTreeSet<_> = spans
         .iter()
         .filter_map(|span| match &span.what {
@@ -244,5 +253,9 @@ fn hidden<'a>(known: &'a StreamHistory, spans: &[Span]) -> Vec<&'a RecordedSegme
             _ => None,
         })
         .collect();
-    known.recordings.iter().filter(|one| one.present && !shown.contains(&(&one.ledger, one.seq))).collect()
+    known
+        .recordings
+        .iter()
+        .filter(|segment| segment.present && !shown.contains(&(&segment.ledger, segment.seq)))
+        .collect()
 }

@@ -4,15 +4,19 @@ use wire::{OriginId, OriginKind};
 
 use crate::coverage::{GapEntry, StreamHistory, Tombstone};
 
+/// The kind of machine or source whose ledger has an entry.
 #[derive(Clone, Copy)]
-pub(crate) enum Writer {
-    /// It speaks for the site: its recorder, a standby, a vault, and a partner in its own archive.
+pub(crate) enum EntryWriter {
+    /// A writer that speaks for the site: its recorder, a standby, a vault, and a partner in its own archive.
     Recorder,
+    /// A partner, seen from another archive than its own. Its gaps and deletions explain nothing about the site's footage.
     OtherPartner,
+    /// The ledger of a camera's card. Its gaps only say why the card couldn't fill a time.
     Card,
 }
 
-impl Writer {
+impl EntryWriter {
+    /// Returns the writer of a run's entries. `is_recorded_here` says whether this machine has recorded the run as a partner.
     pub(crate) fn of(origin: OriginId, is_recorded_here: bool) -> Self {
         match origin.kind() {
             OriginKind::Partner if !is_recorded_here => Self::OtherPartner,

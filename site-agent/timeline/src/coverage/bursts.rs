@@ -1,15 +1,17 @@
 //! Segments without a duration. After a stall, many frames arrive at once, and several segments can have the same time. A
-//! timeline shows only one of them, but a player or an export needs all.
+//! timeline shows only one of them, but a player or an export needs all. Such a segment is called a burst.
 
 use media::proof::MIN_DURATION;
 
 use super::{RecordedSegment, RecordingCompleteness, Span, SpanKind};
 
 impl RecordedSegment {
+    /// Returns whether the segment has no real duration, because all its frames arrived at once.
     pub(crate) fn is_burst(&self) -> bool {
         self.end <= self.start + MIN_DURATION
     }
 
+    /// Returns the state of a span that shows this segment.
     pub(super) fn as_recorded(&self) -> SpanKind {
         SpanKind::Recorded {
             ledger: self.ledger.clone(),

@@ -12,7 +12,7 @@ use super::{RecordedSegment, StreamHistory};
 /// Shorter conflicts are ignored, since small clock adjustments cause small overlaps.
 const OVERLAP_MIN: Duration = Duration::from_secs(5);
 
-/// The number of conflicts that are listed.
+/// The most conflicts that are listed.
 const CONFLICTS_MAX: usize = 1000;
 
 /// A time with two recordings.
@@ -29,8 +29,8 @@ pub struct RecordingOverlap {
 /// Returns the first thousand conflicts in the range, in order.
 pub fn conflicts(known: &StreamHistory, range: TimeRange) -> Vec<RecordingOverlap> {
     let mut recordings: Vec<&RecordedSegment> =
-        known.recordings.iter().filter(|one| one.is_live_at_site()).collect();
-    recordings.sort_by_key(|one| (one.start, one.end));
+        known.recordings.iter().filter(|recording| recording.is_live_at_site()).collect();
+    recordings.sort_by_key(|recording| (recording.start, recording.end));
     let mut conflicts: Vec<RecordingOverlap> = Vec::new();
     // The recording with the latest end among those that began earlier.
     let mut longest: Option<&RecordedSegment> = None;
@@ -38,7 +38,7 @@ pub fn conflicts(known: &StreamHistory, range: TimeRange) -> Vec<RecordingOverla
         if let Some(before) = longest {
             let twice = TimeRange::new(next.start, next.end.min(before.end));
             if let Some(time) = twice.intersect(range) {
-                note(&mut conflicts, time, before, next);
+                add_conflict(&mut conflicts, time, before, next);
             }
         }
         if longest.is_none_or(|longest| next.end > longest.end) {
@@ -49,13 +49,21 @@ pub fn conflicts(known: &StreamHistory, range: TimeRange) -> Vec<RecordingOverla
     conflicts
 }
 
+/// Removes the last conflict if it is shorter than [`OVERLAP_MIN`].
 fn drop_short(conflicts: &mut Vec<RecordingOverlap>) {
     conflicts.pop_if(|last| last.end.since(last.start) < OVERLAP_MIN);
 }
 
 /// Adds a conflict, or extends the last one.
-fn note(conflicts: &mut Vec<RecordingOverlap>, time: TimeRange, a: &RecordedSegment, b: &RecordedSegment) {
-    let order = |one: &RecordedSegment| (one.precedence(), !one.clock_checked, one.received, one.seq);
+fn add_conflict(
+    conflicts: &mut Vec<RecordingOverlap>,
+    time: TimeRange,
+    a: &RecordedSegment,
+    b: &RecordedSegment,
+) {
+    let order = |recording: &RecordedSegment| {
+        (recording.precedence(), !recording.clock_checked, recording.received, recording.seq)
+    };
     let (first, later) = if order(a) <= order(b) { (a, b) } else { (b, a) };
     let goes_on = conflicts
         .last_mut()
@@ -66,7 +74,8 @@ fn note(conflicts: &mut Vec<RecordingOverlap>, time: TimeRange, a: &RecordedSegm
     }
     drop_short(conflicts);
     if conflicts.len() < CONFLICTS_MAX {
-        let (first, later) = (first.ledger.clone(), later.ledger.clone());
+        let first = first.ledger.clone();
+        let later = later.ledger.clone();
         conflicts.push(RecordingOverlap { start: time.start, end: time.end, first, later });
     }
 }

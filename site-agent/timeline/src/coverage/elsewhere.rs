@@ -1,4 +1,4 @@
-//! A node never speaks for footage that it can't see.
+//! Marks the times of archives that can't be asked as elsewhere, since a node never speaks for footage that it can't see.
 
 use wire::TimeRange;
 
@@ -8,7 +8,7 @@ use super::{Span, SpanKind};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnseenPeriod {
     pub time: TimeRange,
-    /// For example "on hub-1, which is down".
+    /// Where that archive is: for example "on hub-1, which is down".
     pub detail: String,
 }
 
@@ -27,6 +27,7 @@ pub fn mark_unseen(spans: Vec<Span>, unseen: &[UnseenPeriod]) -> Vec<Span> {
     })
 }
 
+/// Splits a span into its parts before, within and after the period, and marks the part within as elsewhere.
 fn split(span: Span, period: &UnseenPeriod) -> Vec<Span> {
     let TimeRange { start, end } = span.time().cut_to(period.time);
     if start >= end

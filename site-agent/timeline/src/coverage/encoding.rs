@@ -8,7 +8,7 @@ pub(super) mod cause {
         to.serialize_i32((*cause).into())
     }
 
-    /// A cause of a later release is unspecified, as in an entry.
+    /// Reads a cause that only a later release knows as unspecified, as it would be read in an entry.
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<GapCause, D::Error> {
         Ok(GapCause::try_from(i32::deserialize(from)?).unwrap_or_default())
     }

@@ -16,6 +16,7 @@ use super::{
     TAKEOVER_WITHIN, Viewpoint,
 };
 
+/// Explains the times of a stream's history that no entry covers.
 pub(super) struct GapExplainer<'a> {
     known: &'a StreamHistory,
     /// The end of the last recording. `StreamHistory::current` applies after it.
@@ -36,7 +37,7 @@ impl<'a> GapExplainer<'a> {
         Self { known, recorded_until }
     }
 
-    /// The state at `at`, if there is neither an entry nor an unfinished segment.
+    /// Returns the state at `at`, for which there is neither an entry nor an unfinished segment.
     pub(super) fn explain(&self, at: UnixMicros) -> SpanKind {
         if at >= self.known.now {
             return SpanKind::Future;
@@ -54,13 +55,12 @@ impl<'a> GapExplainer<'a> {
         // Nothing is known about the site's own recorder.
         let before = self.known.runs.iter().filter(|run| run.last <= at).max_by_key(|run| run.last);
         match before {
-            Some(run) => after(run.end.unwrap_or(RunEndReason::Crashed)),
+            Some(run) => after_run_end(run.end.unwrap_or(RunEndReason::Crashed)),
             None => gap(GapCause::NotScheduled, "before the first recording"),
         }
     }
 
-    /// The state at `at`, if the only entry says that a recorder wasn't supposed to record, or was just
-    /// starting.
+    /// Returns the state at `at`, whose only entry says that a recorder wasn't supposed to record, or was just starting.
     pub(super) fn explain_absence(&self, entry: &GapEntry, at: UnixMicros) -> SpanKind {
         let instead = match entry.cause {
             GapCause::Starting => Some(self.explain(entry.start - Duration::from_micros(1))),
@@ -70,14 +70,14 @@ impl<'a> GapExplainer<'a> {
         instead.filter(explains).unwrap_or_else(|| gap(entry.cause, &entry.detail))
     }
 
-    /// The explanation by the site's own recorder: it wasn't running, hasn't reported yet, or wasn't
-    /// supposed to record this stream.
+    /// Explains `at` by the site's own recorder: it wasn't running, hasn't reported yet, or wasn't supposed to record this
+    /// stream. Returns `None` if none of its runs began by then, or if its entries go on beyond `at`.
     fn after_run_of_site(&self, at: UnixMicros) -> Option<SpanKind> {
         let own = self.known.runs.iter().filter(|run| run.by_site && run.opened <= at);
         let own = own.max_by_key(|run| run.opened);
         let without = self.known.runs_without.iter().filter(|opened| **opened <= at).max();
         if without > own.map(|run| &run.opened) {
-            return Some(after(RunEndReason::CameraRemoved));
+            return Some(after_run_end(RunEndReason::CameraRemoved));
         }
         let own = own.filter(|run| run.last <= at)?;
         if own.awaits_entries {
@@ -86,10 +86,10 @@ impl<'a> GapExplainer<'a> {
         if let Some(note) = &own.stop_note {
             return Some(gap(GapCause::Stopped, note));
         }
-        Some(own.end.map_or_else(|| self.after_live_run(at), after))
+        Some(own.end.map_or_else(|| self.after_live_run(at), after_run_end))
     }
 
-    /// Runs that may still write entries about `at`.
+    /// Returns the runs that may still write entries about `at`.
     fn live_runs(&self, at: UnixMicros) -> impl Iterator<Item = &RecorderRun> {
         self.known.runs.iter().filter(move |run| run.end.is_none() && run.last <= at && run.opened <= at)
     }
@@ -103,6 +103,7 @@ impl<'a> GapExplainer<'a> {
         standbys.any(|run| (own.last..own.last + TAKEOVER_WITHIN).contains(&run.opened))
     }
 
+    /// Returns the state at `at`, which lies after the last segment or gap of a run that hasn't ended.
     fn after_live_run(&self, at: UnixMicros) -> SpanKind {
         if let Some((since, cause, detail)) = &self.known.unrecorded
             && at >= *since
@@ -130,7 +131,7 @@ impl<'a> GapExplainer<'a> {
     }
 }
 
-/// Adds to each gap why the camera's card couldn't fill it, as last found.
+/// Adds to each gap's message why the camera's card couldn't fill it, according to the last of `card_gaps` that overlaps with it.
 pub(super) fn add_card_details(spans: &mut [Span], card_gaps: &[GapEntry]) {
     for span in spans {
         let SpanKind::Gap { cause, detail } = &mut span.what else { continue };
@@ -142,8 +143,8 @@ pub(super) fn add_card_details(spans: &mut [Span], card_gaps: &[GapEntry]) {
     }
 }
 
-/// The state after a run has ended.
-fn after(end: RunEndReason) -> SpanKind {
+/// Returns the state of the time after a run has ended.
+fn after_run_end(end: RunEndReason) -> SpanKind {
     match end {
         RunEndReason::Crashed => gap(GapCause::HostDown, "the recorder was not running"),
         RunEndReason::Stopped => gap(GapCause::Stopped, "the recorder was stopped"),

@@ -8,10 +8,11 @@ use wire::{OriginId, TimeRange, UnixMicros};
 
 use super::{GapCause, SpanKind, StreamHistory};
 
+/// The message for the footage of a run in [`Losses::runs`].
 pub(super) const WITH_SITES_DISK: &str =
     "recorded, but lost: it was only at the site, whose disk no longer has it";
 
-/// Of one site.
+/// The footage of one site that the hub knows to be lost.
 #[derive(Clone, Debug, Default)]
 pub struct Losses {
     /// Runs of the site's own recorder of which the site has no footage any more.
@@ -23,14 +24,14 @@ pub struct Losses {
 #[derive(Clone, Debug)]
 pub struct LostPeriod {
     pub time: TimeRange,
-    /// The site has sent its entries again, so they explain the times in which it recorded nothing.
+    /// Whether the site has sent its entries again since the loss, so that they explain the times in which it recorded nothing.
     pub is_site_heard: bool,
     /// A message for people.
     pub detail: String,
 }
 
 impl LostPeriod {
-    /// Whether the loss is a better explanation than what follows from the remaining entries.
+    /// Returns whether the loss is a better explanation than `what`, which follows from the remaining entries.
     fn explains(&self, what: &SpanKind, stays_at_site: bool) -> bool {
         match what {
             SpanKind::Gap { cause: GapCause::NotScheduled | GapCause::Unspecified, .. } => true,
@@ -48,7 +49,8 @@ impl LostPeriod {
     }
 }
 
-/// `what` is the state at `at` by the entries alone.
+/// Returns a gap if a lost period explains the time `at` better than `what`, and else `what`, which is the state by the entries
+/// alone.
 pub(super) fn or_lost(what: SpanKind, known: &StreamHistory, at: UnixMicros) -> SpanKind {
     let explains =
         |lost: &&LostPeriod| lost.time.contains(at) && lost.explains(&what, known.replicate.stays_at_site());
@@ -60,11 +62,11 @@ pub(super) fn or_lost(what: SpanKind, known: &StreamHistory, at: UnixMicros) -> 
 
 #[cfg(test)]
 mod tests {
+    use archive::fixtures::ledger;
     use wire::{ReplicationMode, SegmentNumber, Seq};
 
     use super::super::{RecordedSegment, Span, Viewpoint, cause_name, coverage_spans};
     use super::*;
-    use archive::fixtures::ledger;
 
     fn recording(run: u8, start: i64, present: bool) -> RecordedSegment {
         RecordedSegment {

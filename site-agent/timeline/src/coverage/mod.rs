@@ -64,18 +64,18 @@ pub enum SpanKind {
     /// Recorded, and available in this archive.
     Recorded {
         ledger: LedgerId,
-        /// `None` for an unfinished segment.
+        /// The seq of the segment's entry, or `None` for an unfinished segment.
         seq: Option<Seq>,
         segment: SegmentNumber,
         place: RecordingCompleteness,
-        /// At a site: has the hub acknowledged it?
+        /// Whether the hub has acknowledged the segment. This is meant for a site's timeline.
         acked: bool,
     },
     /// Recorded, and will arrive here.
     Arriving {
         ledger: LedgerId,
         seq: Seq,
-        /// True at the site that recorded it, or should have: the footage comes from the hub.
+        /// Whether the footage comes from the hub. That is so at the site that recorded it, or should have.
         restoring: bool,
     },
     /// Recorded, but it stays at the site because of the stream's policy, or at a partner until it is needed.
@@ -86,17 +86,17 @@ pub enum SpanKind {
     },
     /// Not recorded, or deleted.
     Gap {
-        /// `Unspecified` if nothing explains the gap.
+        /// The reason for the gap, or `Unspecified` if nothing explains it.
         cause: GapCause,
         /// A message for people.
         detail: String,
     },
     /// Whatever there is of this time is in an archive that can't be asked.
     Elsewhere {
-        /// For example "on hub-1, which is down".
+        /// Where that archive is: for example "on hub-1, which is down".
         detail: String,
     },
-    /// Not known yet.
+    /// It isn't known yet whether this time was recorded.
     Pending {
         /// A message for people.
         detail: String,
@@ -113,7 +113,8 @@ pub enum RecordingCompleteness {
     Tail,
 }
 
-/// A segment's entry.
+/// A segment's entry, with the state of its footage in an archive. In a condensed history it stands for adjoining segments with
+/// the same state, and has the `seq` and number of the first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedSegment {
     pub ledger: LedgerId,
@@ -124,19 +125,19 @@ pub struct RecordedSegment {
     /// Is the footage here?
     #[serde(rename = "held")]
     pub present: bool,
-    /// Was it here, but is damaged?
+    /// Was the footage here, but is damaged?
     pub damaged: bool,
-    /// Is it on a disk that is missing?
+    /// Is the footage on a disk that is missing?
     pub away: bool,
-    /// Has the hub acknowledged it?
+    /// Has the hub acknowledged the footage?
     pub acked: bool,
     /// At a site: does the hub have the footage, and will it be fetched?
     pub missing: bool,
     /// The footage won't arrive here any more.
     pub gone: bool,
-    /// When this archive learned of it. `None` for entries stored by early versions.
+    /// When this archive learned of the entry. It is `None` for entries stored by early versions.
     pub received: Option<UnixMicros>,
-    /// Written by the site's own recorder, not by a standby.
+    /// Was it written by the site's own recorder, rather than by a standby?
     pub by_site: bool,
     /// Was the recorder's clock compared with the hub's?
     pub clock_checked: bool,
@@ -149,9 +150,9 @@ pub struct PrunedFootage {
     pub seqs: std::ops::Range<u64>,
     pub start: UnixMicros,
     pub end: UnixMicros,
-    /// Has the hub acknowledged it?
+    /// Has the hub acknowledged the footage?
     pub acked: bool,
-    /// Written by the site's own recorder, not by a standby.
+    /// Was it written by the site's own recorder, rather than by a standby?
     pub by_site: bool,
 }
 
@@ -174,20 +175,21 @@ pub struct GapEntry {
     pub cause: GapCause,
     /// A message for people.
     pub detail: String,
-    /// Written by the site's own recorder, not by a standby.
+    /// Was it written by the site's own recorder, rather than by a standby?
     pub by_site: bool,
 }
 
 impl RecordedSegment {
-    /// Did the site's own recorder receive it live? It also writes the ledgers of cards.
+    /// Returns whether the site's own recorder received the segment live. `by_site` alone doesn't tell, since that recorder also
+    /// writes the ledgers of cards.
     fn is_live_at_site(&self) -> bool {
         self.by_site && self.ledger.origin.kind() == OriginKind::Recorder
     }
 }
 
 impl GapEntry {
-    /// Does it only say that this recorder wasn't supposed to record, or was just starting? Then others may
-    /// know the real reason.
+    /// Returns whether the gap only says that its recorder wasn't supposed to record, or was just starting. Then other recorders
+    /// may know the real reason.
     fn is_absence(&self) -> bool {
         match self.cause {
             GapCause::Starting => true,
@@ -200,6 +202,7 @@ impl GapEntry {
 /// An entry that says that footage was deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tombstone {
+    /// The ledger whose footage was deleted.
     pub ledger: LedgerId,
     #[serde(with = "encoding::ranges")]
     pub seqs: RangeSet,
@@ -215,18 +218,19 @@ pub struct Tombstone {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecorderRun {
     pub ledger: LedgerId,
-    /// When it began.
+    /// When the run began.
     pub opened: UnixMicros,
     /// The end of its last segment or gap, at least `opened`.
     pub last: UnixMicros,
-    /// How it ended; `None` if it may write more entries.
+    /// How the run ended, or `None` if it may write more entries.
     pub end: Option<RunEndReason>,
-    /// The site's own recorder, not a standby.
+    /// Is it a run of the site's own recorder, rather than of a standby?
     pub by_site: bool,
-    /// It has ended, but later than `last`: the site is still sending its entries.
+    /// Whether the run has ended later than `last`, and the site is still sending its entries.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_entries: bool,
-    /// Who has had it stopped, in its own words. `None` unless a person has asked for that through the hub.
+    /// Who has had the recorder stopped, in the recorder's own words. It is `None` unless a person has asked for the stop through
+    /// the hub.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop_note: Option<String>,
 }
@@ -234,7 +238,7 @@ pub struct RecorderRun {
 /// How a run ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunEndReason {
-    /// Without notice: the recorder crashed or was killed.
+    /// The run ended without notice: the recorder crashed or was killed.
     Crashed,
     Stopped,
     /// The camera was removed from the configuration.
@@ -259,15 +263,16 @@ pub enum Viewpoint {
 pub struct StreamHistory {
     pub recordings: Vec<RecordedSegment>,
     pub pruned: Vec<PrunedFootage>,
+    /// The unfinished segments.
     pub tails: Vec<UnfinishedSegment>,
     pub gaps: Vec<GapEntry>,
+    /// The deletions of footage.
     pub gone: Vec<Tombstone>,
-    /// Why the camera's card couldn't fill these times. They only add to the explanation of a gap.
+    /// The times that the camera's card couldn't fill, and why. They only add to the explanation of a gap.
     pub card_gaps: Vec<GapEntry>,
     /// What a partner has deleted of its copy. That is no loss, and explains nothing.
     pub gone_at_partner: Vec<Tombstone>,
-    /// All runs in the range, the last one before it, and the last one of the site's own recorder before
-    /// it.
+    /// All runs in the range, the last run before the range, and the last run of the site's own recorder before the range.
     pub runs: Vec<RecorderRun>,
     /// When runs of the site's own recorder began that didn't include this stream.
     pub runs_without: Vec<UnixMicros>,
@@ -279,12 +284,12 @@ pub struct StreamHistory {
     pub viewpoint: Viewpoint,
     /// At the hub: the stream's replication policy.
     pub replicate: ReplicationMode,
-    /// At the hub.
+    /// At the hub: the footage that is known to be lost although no entry says so.
     pub losses: Losses,
     pub now: UnixMicros,
 }
 
-/// The name of a cause in the API, such as `camera_down`.
+/// Returns the name of a cause in the API, such as `camera_down`.
 pub fn cause_name(cause: GapCause) -> String {
     let name = cause.as_str_name();
     name.strip_prefix("GAP_CAUSE_").unwrap_or(name).to_ascii_lowercase()

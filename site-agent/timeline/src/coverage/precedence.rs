@@ -20,17 +20,17 @@ use super::RecordedSegment;
 
 /// An entry that arrives within this time after its end was sent while it was recorded.
 const PROMPT: Duration = Duration::from_secs(120);
-/// Recordings that are further in the future could have been forged beforehand.
+/// How long before its start a recording may arrive. One that is further in the future could have been forged beforehand.
 const AHEAD_MAX: Duration = Duration::from_secs(120);
 
-/// The lowest value is shown.
+/// Ranks a recording by when the archive learned of it. The recording with the lowest value is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Precedence {
-    /// It arrived while it was recorded, or before arrival times were stored.
+    /// The recording arrived while it was made, or before arrival times were stored.
     Prompt,
-    /// It arrived later.
+    /// The recording arrived afterwards, at this time.
     Late(UnixMicros),
-    /// It arrived before it can have happened.
+    /// The recording arrived before it can have been made.
     Premature,
 }
 

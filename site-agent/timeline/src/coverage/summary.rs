@@ -29,7 +29,7 @@ pub enum CoverageState {
 }
 
 impl CoverageState {
-    /// The name in the HTTP API.
+    /// Returns the state's name in the HTTP API.
     pub fn name(self) -> &'static str {
         match self {
             Self::Recorded => "recorded",
@@ -60,7 +60,7 @@ impl SpanKind {
         }
     }
 
-    /// Where its footage comes from. `Recorder` if there is none.
+    /// Returns where the span's footage comes from, or `Recorder` if it has none.
     pub fn origin_kind(&self) -> OriginKind {
         match self {
             Self::Recorded { ledger, .. } | Self::Arriving { ledger, .. } | Self::AtSite { ledger, .. } => {
@@ -72,7 +72,7 @@ impl SpanKind {
         }
     }
 
-    /// The cause of a gap, and a message for people.
+    /// Returns the cause if this is a gap, and a message for people, which may be empty.
     pub fn reason(&self) -> (Option<GapCause>, &str) {
         match self {
             Self::Gap { cause, detail } => (Some(*cause), detail),
@@ -113,7 +113,7 @@ pub struct SummarySpan {
     pub cause: Option<GapCause>,
     /// The message of its first span.
     pub detail: String,
-    /// The number of spans.
+    /// The number of spans that were merged into this one.
     pub spans: usize,
 }
 
@@ -126,11 +126,11 @@ impl SummarySpan {
 /// The total duration of each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CoverageTotals {
-    /// Including unfinished segments.
+    /// The time with footage here, including unfinished segments.
     pub recorded: Duration,
     pub arriving: Duration,
     pub at_site: Duration,
-    /// Including unexplained ones.
+    /// The time of all gaps, including unexplained ones.
     pub gaps: Duration,
     /// The gaps that nothing explains.
     pub unexplained: Duration,
@@ -142,7 +142,8 @@ pub struct CoverageTotals {
 pub fn summary(spans: &[Span]) -> Vec<SummarySpan> {
     let mut stretches: Vec<SummarySpan> = Vec::new();
     for span in spans {
-        let (state, origin_kind) = (span.what.state(), span.what.origin_kind());
+        let state = span.what.state();
+        let origin_kind = span.what.origin_kind();
         let (cause, detail) = span.what.reason();
         let names_same_place =
             |last: &SummarySpan| state != CoverageState::Elsewhere || last.detail == detail;
@@ -168,6 +169,7 @@ pub fn summary(spans: &[Span]) -> Vec<SummarySpan> {
     stretches
 }
 
+/// Adds up how long the spans are in each state. The future isn't counted.
 pub fn totals(spans: &[Span]) -> CoverageTotals {
     let mut totals = CoverageTotals::default();
     for span in spans {

@@ -19,44 +19,50 @@ use super::{
 /// The kind of a candidate. The first one is preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum CandidateKind {
+    /// A complete segment whose footage is here.
     Complete,
+    /// An unfinished segment.
     Tail,
-    /// Here, from the camera's card.
+    /// A segment from the camera's card whose footage is here.
     Card,
+    /// A segment whose footage will arrive here, or stays at the site.
     Arriving,
-    /// A partner has it, and sends it only if it is needed.
+    /// A segment that a partner has, and sends only if it is needed.
     AtPartner,
-    /// Recorded and lost, according to the state of single entries.
+    /// Footage that was recorded and lost, according to the state of single entries. This kind and all after it explain gaps.
     Lost,
-    /// Recorded and gone so long ago that its entry was pruned, and no deletion is known.
+    /// Footage that is gone for so long that its entry was pruned, and of which no deletion is known.
     Pruned,
+    /// A gap's entry.
     Gap,
-    /// Recorded and lost, according to an entry about a range of time.
+    /// Footage that was recorded and lost, according to an entry about a range of time.
     GoneSpan,
     /// A recorder wasn't supposed to record, which is the weakest explanation.
     Absence,
 }
 
-/// Something that could be shown.
+/// A recording, or an explanation of a gap, that the timeline could show for a time.
 struct Candidate<'a> {
     start: UnixMicros,
     end: UnixMicros,
     class: CandidateKind,
-    /// Among explanations of a gap, that of the site's own recorder is preferred.
+    /// Whether the site's own recorder has written it. Among explanations of a gap, that recorder's is preferred.
     by_site: bool,
     precedence: Precedence,
-    /// When this archive learned of it, if it was written by the site's own recorder, preceded by whether
-    /// its clock was never compared with the hub's.
-    own: Option<(bool, UnixMicros)>,
+    /// Orders the live recordings of the site's own recorder: first by whether the clock was never compared with the hub's, then
+    /// by when this archive learned of them. It is `None` for other candidates.
+    own_order: Option<(bool, UnixMicros)>,
     ledger: Option<LedgerId>,
-    /// Its position in the ledger, or 0, preceded by whether its clock was never compared with the hub's.
+    /// Orders the candidates of one ledger: first by whether the clock was never compared with the hub's, then by their position
+    /// in the ledger, which is 0 if they have none.
     seq: (bool, u64),
     what: SpanKind,
-    /// The entry, if others may have a better explanation ([`GapEntry::is_absence`]).
+    /// The gap's entry, if other recorders may have a better explanation ([`GapEntry::is_absence`]).
     absence: Option<&'a GapEntry>,
 }
 
-/// The least is preferred, whatever was shown before.
+/// Orders candidates by their kind, the writer and cause of a gap, their origin and their precedence. The least is preferred,
+/// whatever was shown before.
 type Rank = (CandidateKind, Option<(bool, (u8, GapCause))>, OriginKind, Precedence);
 
 impl Candidate<'_> {
@@ -77,9 +83,10 @@ pub fn coverage_spans(known: &StreamHistory, range: TimeRange) -> Vec<Span> {
     let explainer = GapExplainer::new(known);
     let mut sweep = Sweep { candidates: &candidates, ..Sweep::default() };
     let mut spans: Vec<Span> = Vec::new();
-    let points: Vec<_> = points(known, &candidates, range).into_iter().collect();
+    let points: Vec<_> = change_points(known, &candidates, range).into_iter().collect();
     for pair in points.windows(2) {
-        let (start, end) = (pair[0], pair[1]);
+        let start = pair[0];
+        let end = pair[1];
         let what = match sweep.best(start) {
             Some(Candidate { absence: Some(entry), .. }) => explainer.explain_absence(entry, start),
             Some(candidate) => candidate.what.clone(),
@@ -95,8 +102,12 @@ pub fn coverage_spans(known: &StreamHistory, range: TimeRange) -> Vec<Span> {
     spans
 }
 
-/// The times at which something may change.
-fn points(known: &StreamHistory, candidates: &[Candidate<'_>], range: TimeRange) -> BTreeSet<UnixMicros> {
+/// Returns the times in the range at which the timeline's state may change, and the range's two ends.
+fn change_points(
+    known: &StreamHistory,
+    candidates: &[Candidate<'_>],
+    range: TimeRange,
+) -> BTreeSet<UnixMicros> {
     let runs = known.runs.iter().flat_map(|run| [run.opened, run.last]);
     let mut points: BTreeSet<_> = candidates
         .iter()
@@ -118,56 +129,63 @@ fn points(known: &StreamHistory, candidates: &[Candidate<'_>], range: TimeRange)
 #[derive(Default)]
 struct Explanations(BTreeSet<Explanation>);
 
-/// What orders it, its end, and its place among the candidates.
+/// An explanation's rank, its [order in its ledger](Candidate::seq), its end, and its index among the candidates.
 type Explanation = (Rank, (bool, u64), Reverse<UnixMicros>, usize);
 
 impl Explanations {
+    /// Returns the index of the best explanation that hasn't ended at `now`, and drops the better ones that have.
     fn best(&mut self, now: UnixMicros) -> Option<usize> {
-        while self.0.first()?.2.0 <= now {
+        loop {
+            let &(_, _, Reverse(end), index) = self.0.first()?;
+            if end > now {
+                return Some(index);
+            }
             self.0.pop_first();
         }
-        self.0.first().map(|(.., index)| *index)
     }
 }
 
+/// Goes forward through time, and keeps track of the candidates that cover the current time.
 #[derive(Default)]
 struct Sweep<'a> {
+    /// All candidates, in the order of their start. The other fields refer to them by index.
     candidates: &'a [Candidate<'a>],
     /// The number of candidates that have begun.
     entered: usize,
-    /// The recordings among them that haven't ended.
+    /// The recordings that have begun and haven't ended.
     active: Vec<usize>,
     explanations: Explanations,
     explanations_by_ledger: BTreeMap<&'a LedgerId, Explanations>,
     /// The candidate that was shown last.
     shown: Option<usize>,
     /// The ledger of the recording that was shown last.
-    running: Option<&'a LedgerId>,
+    last_ledger: Option<&'a LedgerId>,
 }
 
 impl<'a> Sweep<'a> {
-    /// The best candidate at `now`, which must not decrease.
+    /// Returns the best candidate at `now`, which must not decrease from call to call.
     fn best(&mut self, now: UnixMicros) -> Option<&'a Candidate<'a>> {
         let candidates = self.candidates;
         while let Some(next) = candidates.get(self.entered).filter(|next| next.start <= now) {
             self.enter(next);
         }
         self.active.retain(|index| candidates[*index].end > now);
-        let (shown, running) = (self.shown, self.running);
-        let later = self.later_of_one_recorder();
-        // No other explanation can win.
+        let shown = self.shown;
+        let last_ledger = self.last_ledger;
+        let superseded = self.superseded_own_recordings();
+        // Only three explanations can win: the one that was shown last, the best of the last ledger, and the best of all.
         let explanations = [
             shown.filter(|index| {
                 candidates[*index].class >= CandidateKind::Lost && candidates[*index].end > now
             }),
-            running.and_then(|ledger| self.explanations_by_ledger.get_mut(ledger)?.best(now)),
+            last_ledger.and_then(|ledger| self.explanations_by_ledger.get_mut(ledger)?.best(now)),
             self.explanations.best(now),
         ];
-        let recordings = self.active.iter().copied().filter(|index| !later.contains(index));
+        let recordings = self.active.iter().copied().filter(|index| !superseded.contains(index));
         self.shown = recordings.chain(explanations.into_iter().flatten()).min_by_key(|index| {
             let candidate = &candidates[*index];
             let continues = shown == Some(*index);
-            let same_ledger = running.is_some() && candidate.ledger.as_ref() == running;
+            let same_ledger = last_ledger.is_some() && candidate.ledger.as_ref() == last_ledger;
             // If a clock was set back, a ledger has two recordings of the same time. The first one
             // continues.
             let place = if same_ledger { candidate.seq } else { (false, 0) };
@@ -175,11 +193,12 @@ impl<'a> Sweep<'a> {
         });
         let best = candidates.get(self.shown?)?;
         if best.class < CandidateKind::Lost {
-            self.running = best.ledger.as_ref();
+            self.last_ledger = best.ledger.as_ref();
         }
         Some(best)
     }
 
+    /// Takes in the next candidate, which has begun.
     fn enter(&mut self, next: &'a Candidate<'a>) {
         let index = self.entered;
         self.entered += 1;
@@ -193,33 +212,48 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    /// A site has only one recorder. If different runs have recordings of the same time, the first counts,
-    /// even if the other arrived soon after.
-    fn later_of_one_recorder(&self) -> Vec<usize> {
+    /// Returns the active recordings of the site's own recorder that must not be shown. A site has only one recorder, so if
+    /// different runs have recordings of the same time, the first counts, even if the other arrived soon after.
+    fn superseded_own_recordings(&self) -> Vec<usize> {
         let active = || self.active.iter().map(|index| (*index, &self.candidates[*index]));
         let Some(class) = active().map(|(_, candidate)| candidate.class).min() else { return Vec::new() };
-        let order = |candidate: &Candidate<'_>| Some((candidate.precedence, candidate.own?));
-        let own = || active().filter(|(_, one)| one.class == class && one.own.is_some());
-        let Some((_, first)) = own().min_by_key(|(_, one)| order(one)) else { return Vec::new() };
+        let order = |candidate: &Candidate<'_>| Some((candidate.precedence, candidate.own_order?));
+        let own =
+            || active().filter(|(_, candidate)| candidate.class == class && candidate.own_order.is_some());
+        let Some((_, first)) = own().min_by_key(|(_, candidate)| order(candidate)) else { return Vec::new() };
         own()
-            .filter(|(_, one)| one.ledger != first.ledger && order(one) > order(first))
+            .filter(|(_, candidate)| candidate.ledger != first.ledger && order(candidate) > order(first))
             .map(|(index, _)| index)
             .collect()
     }
 }
 
+/// Returns a candidate for everything in the history that a timeline could show.
 fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
     let deletions = [&known.gone, &known.gone_at_partner].map(|all| DeletedEntries::of(all));
     let segments = known.recordings.iter().filter_map(|recording| {
         let (class, what) = state_of(known, &deletions, recording)?;
-        let (start, end) = (recording.start, visible_end(recording.start, recording.end));
-        let (precedence, unchecked) = (recording.precedence(), !recording.clock_checked);
+        let start = recording.start;
+        let end = visible_end(recording.start, recording.end);
+        let precedence = recording.precedence();
+        let unchecked = !recording.clock_checked;
         let seq = (unchecked, recording.seq.0);
-        let own =
+        let own_order =
             recording.received.filter(|_| recording.is_live_at_site()).map(|received| (unchecked, received));
         let ledger = Some(recording.ledger.clone());
         let by_site = recording.by_site;
-        Some(Candidate { start, end, class, by_site, precedence, own, ledger, seq, what, absence: None })
+        Some(Candidate {
+            start,
+            end,
+            class,
+            by_site,
+            precedence,
+            own_order,
+            ledger,
+            seq,
+            what,
+            absence: None,
+        })
     });
     let tails = known.tails.iter().map(|tail| Candidate {
         start: tail.start,
@@ -227,7 +261,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         class: CandidateKind::Tail,
         by_site: false,
         precedence: Precedence::Prompt,
-        own: None,
+        own_order: None,
         ledger: Some(tail.ledger.clone()),
         seq: (false, 0),
         what: SpanKind::Recorded {
@@ -245,7 +279,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         class: if gap.is_absence() { CandidateKind::Absence } else { CandidateKind::Gap },
         by_site: gap.by_site,
         precedence: Precedence::Prompt,
-        own: None,
+        own_order: None,
         ledger: None,
         seq: (false, 0),
         what: SpanKind::Gap { cause: gap.cause, detail: gap.detail.clone() },
@@ -257,31 +291,31 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         class: CandidateKind::GoneSpan,
         by_site: false,
         precedence: Precedence::Prompt,
-        own: None,
+        own_order: None,
         ledger: None,
         seq: (false, 0),
         what: SpanKind::Gap { cause: gone.cause, detail: "deleted".to_owned() },
         absence: None,
     });
     let pruned = known.pruned.iter().zip(deletions_of_pruned(&known.pruned, &known.gone));
-    let pruned =
-        pruned.flat_map(|(pruned, found)| pruned_candidates(pruned, found.iter().map(|at| &known.gone[*at])));
+    let pruned = pruned
+        .flat_map(|(pruned, found)| pruned_candidates(pruned, found.iter().map(|index| &known.gone[*index])));
     segments.chain(pruned).chain(tails).chain(gaps).chain(gone).collect()
 }
 
-/// The times of single segments are unknown, so each deletion explains as much as its own times cover.
-/// The rest is only said to be no longer stored.
+/// Returns the explanations for pruned footage. The times of its single segments are unknown, so each deletion explains as much
+/// as its own times cover. The rest is only said to be no longer stored.
 fn pruned_candidates<'a>(
     pruned: &PrunedFootage,
     deletions: impl Iterator<Item = &'a Tombstone>,
 ) -> Vec<Candidate<'a>> {
-    let candidate = |class, TimeRange { start, end }, what| Candidate {
-        start: start.max(pruned.start),
-        end: visible_end(start, end).min(visible_end(pruned.start, pruned.end)),
+    let candidate = |class, time: TimeRange, what| Candidate {
+        start: time.start.max(pruned.start),
+        end: visible_end(time.start, time.end).min(visible_end(pruned.start, pruned.end)),
         class,
         by_site: pruned.by_site,
         precedence: Precedence::Prompt,
-        own: None,
+        own_order: None,
         ledger: Some(pruned.ledger.clone()),
         seq: (false, pruned.seqs.start),
         what,
@@ -307,6 +341,7 @@ fn pruned_candidates<'a>(
     candidates
 }
 
+/// Returns the state of a span whose footage was deleted. `acked` says whether the hub had acknowledged that footage.
 fn deleted(cause: GapCause, acked: bool) -> SpanKind {
     let detail = match (acked, cause) {
         (true, GapCause::Expired) => "deleted here; the hub had a copy at that time",
@@ -315,13 +350,16 @@ fn deleted(cause: GapCause, acked: bool) -> SpanKind {
     SpanKind::Gap { cause, detail: detail.to_owned() }
 }
 
-/// `None` for a partner's copy that is neither here nor to be had: the site's own history speaks for that time.
+/// Returns the kind of candidate that a recording is, and the state of a span that shows it. It returns `None` for a partner's
+/// copy that is neither here nor to be had: the site's own history speaks for that time.
 fn state_of(
     known: &StreamHistory,
     [gone, gone_at_partner]: &[DeletedEntries<'_>; 2],
     recording: &RecordedSegment,
 ) -> Option<(CandidateKind, SpanKind)> {
-    let (ledger, seq, kind) = (recording.ledger.clone(), recording.seq, recording.ledger.origin.kind());
+    let ledger = recording.ledger.clone();
+    let seq = recording.seq;
+    let kind = recording.ledger.origin.kind();
     if recording.present {
         let class = if kind == OriginKind::Card { CandidateKind::Card } else { CandidateKind::Complete };
         return Some((class, recording.as_recorded()));
@@ -367,8 +405,8 @@ fn state_of(
     }
 }
 
-/// The lowest is shown if there are several causes, as when both sides have deleted footage. Routine deletion
-/// doesn't hide a loss.
+/// Orders the causes of a gap. The lowest is shown if there are several, as when both the site and the hub have deleted footage.
+/// Routine deletion doesn't hide a loss.
 fn cause_rank(cause: GapCause) -> (u8, GapCause) {
     match cause {
         GapCause::Corrupt => (0, cause),
@@ -377,16 +415,17 @@ fn cause_rank(cause: GapCause) -> (u8, GapCause) {
     }
 }
 
-/// A connection that breaks after one frame leaves a recording without a duration, which must still be
-/// visible.
+/// Returns an end that is at least a microsecond after `start`. A connection that breaks after one frame leaves a recording
+/// without a duration, which must still be visible.
 fn visible_end(start: UnixMicros, end: UnixMicros) -> UnixMicros {
     end.max(start + Duration::from_micros(1))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use archive::fixtures::ledger;
+
+    use super::*;
 
     #[test]
     fn deletions_that_all_claim_all_pruned_footage_take_bounded_room() {
@@ -396,7 +435,7 @@ mod tests {
         let known = StreamHistory { pruned: vec![pruned; 500], gone: vec![gone; 500], ..Default::default() };
         let all = candidates(&known);
         assert!(all.len() < 20_000, "{}", all.len());
-        assert_eq!(all.iter().filter(|one| one.class == CandidateKind::Pruned).count(), 500);
+        assert_eq!(all.iter().filter(|candidate| candidate.class == CandidateKind::Pruned).count(), 500);
     }
 
     /// Comparing each with each would be 10^10 steps, in each of three places.

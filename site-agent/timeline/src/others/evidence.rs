@@ -1,17 +1,18 @@
-//! What an export needs beside the footage, from whichever archive has it.
+//! Collects the receipts and signed gaps that an export needs beside the footage, from whichever archive has them.
 
 use std::collections::BTreeMap;
 
+use archive::{ArchiveReader, ChainedEntry, Result, better_receipt, span_of};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, TimeRange, proto};
 
 use super::OtherArchives;
 use super::questions::{About, EventQuery, GAP_ENTRIES_MAX, SentEntry};
-use archive::{ArchiveReader, ChainedEntry, Result, better_receipt, span_of};
 
 impl OtherArchives {
-    /// The receipt of a segment. A node that has only learned of it later has a later one than the node with its footage.
+    /// Returns the receipt of a segment. If the footage isn't here, the archive that has it is asked too, since a node that has
+    /// only learned of the segment afterwards has a later receipt.
     pub fn receipt(
         &self,
         own: &ArchiveReader,
@@ -27,8 +28,8 @@ impl OtherArchives {
         Ok(better_receipt(entry, ours, theirs))
     }
 
-    /// The signed gaps and deletions that overlap with the range, by their start: the first 4,096. An archive that doesn't answer
-    /// adds none.
+    /// Returns the first 4,096 signed gaps and deletions that overlap with the range, in the order of their start. An archive
+    /// that doesn't answer adds none.
     pub fn gap_entries(
         &self,
         own: &ArchiveReader,
@@ -41,7 +42,7 @@ impl OtherArchives {
         let sent = self.0.archives.iter().flat_map(|archive| archive.entries(ask())).flatten();
         let ours = own.signed_gaps((site, stream), range, GAP_ENTRIES_MAX)?;
         let mut found = BTreeMap::<_, ChainedEntry>::new();
-        for gap in ours.into_iter().chain(sent.filter_map(|sent| chained(stream, sent))) {
+        for gap in ours.into_iter().chain(sent.filter_map(|sent| decode_chained(stream, sent))) {
             let key = (span_of(&gap.entry), gap.ledger.origin, gap.seq);
             match found.get_mut(&key) {
                 Some(known) if known.entry == gap.entry => {
@@ -55,7 +56,7 @@ impl OtherArchives {
     }
 }
 
-fn chained(stream: &StreamId, sent: SentEntry) -> Option<ChainedEntry> {
+fn decode_chained(stream: &StreamId, sent: SentEntry) -> Option<ChainedEntry> {
     Some(ChainedEntry {
         ledger: LedgerId { origin: OriginId::from_bytes(&sent.origin).ok()?, stream: stream.clone() },
         seq: Seq(sent.seq),

@@ -1,39 +1,42 @@
-//! One other archive, and how it is asked.
+//! Asks the archive of one other hub node, and remembers if it has failed to answer.
 
 use std::sync::{Arc, OnceLock};
 
+use archive::{ArchiveError, Result};
 use bytes::Bytes;
 use prost::Message;
 use wire::{SiteId, TimeRange, UnixMicros};
 
 use super::questions::{About, Entries, Question, SentEntry};
 use crate::coverage::UnseenPeriod;
-use archive::{ArchiveError, Result};
 
 /// Carries questions to [`answer`](super::answer) at another archive.
 pub trait ArchiveLink: Send + Sync {
-    /// Blocks. The error completes the sentence "on hub-1, which …", for example with "is down".
+    /// Sends a question and blocks until its answer arrives. The error completes the sentence "on hub-1, which …", for example
+    /// with "is down".
     fn ask(&self, question: &[u8]) -> std::result::Result<Bytes, String>;
 }
 
 /// An archive that may have footage of a site.
 pub struct OtherArchive {
+    /// The name of the archive's node, as messages show it.
     pub node: String,
-    /// Contains all of that footage.
+    /// A range of time that contains all of the site's footage in this archive.
     pub period: TimeRange,
-    /// If the site uploads there: since when it may not have been able to.
+    /// Since when the site may not have been able to upload, if this is the archive that it uploads to.
     pub uploads_stalled: Option<UnixMicros>,
     pub link: Box<dyn ArchiveLink>,
 }
 
-/// An archive for the time of one request. After a failure it isn't asked again.
-pub(super) struct Asked {
+/// Asks one archive about a site, for the time of one request. After a failure it doesn't ask again.
+pub(super) struct ArchiveClient {
     archive: OtherArchive,
     site: SiteId,
+    /// Why the first question that failed has failed, as in "is down".
     failure: OnceLock<String>,
 }
 
-impl Asked {
+impl ArchiveClient {
     pub(super) fn new(archive: OtherArchive, site: &SiteId) -> Arc<Self> {
         Arc::new(Self { archive, site: site.clone(), failure: OnceLock::new() })
     }
@@ -46,7 +49,7 @@ impl Asked {
         &self.site
     }
 
-    /// For a question that `other` has carried to the same archive.
+    /// Takes over the failure of `other`, which has carried a question to the same archive for both.
     pub(super) fn share_failure_of(&self, other: &Self) {
         if let Some(why) = other.failure.get() {
             self.failure.get_or_init(|| why.clone());
@@ -57,32 +60,37 @@ impl Asked {
         if let Some(why) = self.failure.get() {
             return Err(self.fail(why));
         }
-        let question = serde_json::to_vec(&Question { site: self.site.clone(), about });
-        self.archive.link.ask(&question.map_err(|error| self.garbled(error))?).map_err(|why| self.fail(&why))
+        let question = Question { site: self.site.clone(), about };
+        let encoded = serde_json::to_vec(&question).map_err(|error| self.fail_unreadable(error))?;
+        self.archive.link.ask(&encoded).map_err(|why| self.fail(&why))
     }
 
+    /// Asks a question that is answered with [`Entries`].
     pub(super) fn entries(&self, about: About) -> Result<Vec<SentEntry>> {
-        Ok(Entries::decode(self.ask(about)?).map_err(|error| self.garbled(error))?.entries)
+        Ok(Entries::decode(self.ask(about)?).map_err(|error| self.fail_unreadable(error))?.entries)
     }
 
-    pub(super) fn garbled(&self, error: impl std::fmt::Display) -> ArchiveError {
+    /// Counts the archive as failed because its answer can't be read, and returns the error.
+    pub(super) fn fail_unreadable(&self, error: impl std::fmt::Display) -> ArchiveError {
         self.fail(&format!("gave an answer that this node can't read ({error})"))
     }
 
+    /// Counts the archive as failed, and returns an error with the reason of its first failure.
     fn fail(&self, why: &str) -> ArchiveError {
-        ArchiveError::Elsewhere(self.place(self.failure.get_or_init(|| why.to_owned())))
+        ArchiveError::Elsewhere(self.describe_place(self.failure.get_or_init(|| why.to_owned())))
     }
 
-    pub(super) fn place(&self, why: &str) -> String {
+    /// Returns a text such as "on hub-1, which is down".
+    pub(super) fn describe_place(&self, why: &str) -> String {
         format!("on {}, which {why}", self.archive.node)
     }
 
-    /// The parts of `from..to` that can't be seen; none unless a question has failed.
+    /// Returns the parts of `range` that can't be seen because a question has failed. There are none if no question has.
     pub(super) fn unseen(&self, range: TimeRange) -> Vec<UnseenPeriod> {
         let Some(why) = self.failure.get() else { return Vec::new() };
         let TimeRange { start, end } = self.archive.period.cut_to(range);
         let stalled = self.archive.uploads_stalled.unwrap_or(end);
-        let detail = self.place(why);
+        let detail = self.describe_place(why);
         let later = UnseenPeriod {
             time: TimeRange::new(stalled.max(start), end),
             detail: format!("{detail}, or still at the site"),

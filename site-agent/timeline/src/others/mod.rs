@@ -3,8 +3,8 @@
 //! Guarantee: what an archive that doesn't answer may have is never reported as missing. Timelines call that time
 //! [elsewhere](crate::coverage::SpanKind::Elsewhere), and reading fails with [`ArchiveError::Elsewhere`].
 //!
-//! Unfinished segments of other archives count as footage in overviews. They can't be read, so timelines call them elsewhere. It
-//! doesn't know how questions travel.
+//! Unfinished segments of other archives count as footage in overviews. They can't be read, so timelines call them elsewhere.
+//! This module doesn't know how questions travel.
 
 #[cfg(test)]
 mod event_tests;
@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use archive::unfinished::UnfinishedSegments;
+use archive::{ArchiveError, ArchiveReader, Result, SegmentReader};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use wire::chain::ChainHead;
@@ -28,9 +30,7 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, TimeRange};
 use crate::coverage::{Losses, UnseenPeriod};
 use crate::runs::SiteRunIndex;
 use crate::{Detail, FactsQuery, Overview, StreamFacts, Timeline, TimelineContext, borders};
-use archive::unfinished::UnfinishedSegments;
-use archive::{ArchiveError, ArchiveReader, Result, SegmentReader};
-use link::Asked;
+use link::ArchiveClient;
 pub use link::{ArchiveLink, OtherArchive};
 use questions::{About, READ_BYTES_MAX, SEGMENTS_MAX};
 pub use questions::{EventQuery, answer};
@@ -45,11 +45,12 @@ pub struct OtherArchives(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    archives: Vec<Arc<Asked>>,
-    /// What no archive has any more.
+    archives: Vec<Arc<ArchiveClient>>,
+    /// The footage that no archive has any more.
     losses: Losses,
-    /// The segments of the last answer. Playlists and exports read them in order.
-    ahead: Mutex<BTreeMap<(LedgerId, SegmentNumber), OtherSegment>>,
+    /// The segments of the last answer, which were asked for in advance. Playlists and exports read them in order.
+    read_ahead: Mutex<BTreeMap<(LedgerId, SegmentNumber), OtherSegment>>,
+    /// The standbys' runs in all timelines that were calculated so far.
     standbys: Mutex<BTreeSet<OriginId>>,
 }
 
@@ -64,16 +65,17 @@ impl std::fmt::Debug for OtherArchives {
 pub struct OtherSegment {
     pub seq: Seq,
     pub entry: Entry,
+    /// The head of the ledger's hash chain before this entry, if the other archive knows it.
     pub head_before: Option<ChainHead>,
     receipt: Option<wire::proto::Receipt>,
-    archive: Arc<Asked>,
+    archive: Arc<ArchiveClient>,
 }
 
-/// Events of all archives.
+/// The events that were found in all archives.
 pub struct FoundEvents {
-    /// In order of time.
+    /// The events, in order of time.
     pub events: Vec<(OriginId, Seq, Entry)>,
-    /// Where there may be more: for example "on hub-1, which is down".
+    /// Where there may be more events: for example "on hub-1, which is down".
     pub elsewhere: Option<String>,
 }
 
@@ -88,16 +90,18 @@ pub struct OwnStream<'a> {
 
 impl OtherArchives {
     pub fn new(site: &SiteId, archives: impl IntoIterator<Item = OtherArchive>) -> Self {
-        let archives = archives.into_iter().map(|archive| Asked::new(archive, site)).collect();
+        let archives = archives.into_iter().map(|archive| ArchiveClient::new(archive, site)).collect();
         Self(Arc::new(Inner { archives, ..Inner::default() }))
     }
 
+    /// Adds one more archive.
     #[must_use]
     pub fn with(self, site: &SiteId, archive: OtherArchive) -> Self {
-        let archives = self.0.archives.iter().cloned().chain([Asked::new(archive, site)]).collect();
+        let archives = self.0.archives.iter().cloned().chain([ArchiveClient::new(archive, site)]).collect();
         Self(Arc::new(Inner { archives, losses: self.0.losses.clone(), ..Inner::default() }))
     }
 
+    /// Sets the losses that timelines and overviews show.
     #[must_use]
     pub fn with_losses(self, losses: Losses) -> Self {
         Self(Arc::new(Inner { archives: self.0.archives.clone(), losses, ..Inner::default() }))
@@ -107,6 +111,7 @@ impl OtherArchives {
         &self.0.losses
     }
 
+    /// Calculates a stream's timeline from this node's archive and all others.
     pub fn timeline(
         &self,
         own: OwnStream<'_>,
@@ -118,11 +123,13 @@ impl OtherArchives {
             self.facts(own, &FactsQuery::new(own.stream, range, Detail::Segments, &context))?;
         let facts = StreamFacts::merge(all, Detail::Segments);
         self.0.standbys.lock().extend(&facts.standbys);
-        let left: Vec<_> =
+        let stalled_tails: Vec<_> =
             tails.into_iter().filter(|tail| tail.time.end < context.now - GROWING_WITHIN).collect();
-        Ok(Timeline::of(facts, &self.unseen(range), range, context).with_gaps_filled_by(&left))
+        Ok(Timeline::of(facts, &self.unseen(range), range, context).with_gaps_filled_by(&stalled_tails))
     }
 
+    /// Calculates a stream's overview from this node's archive and all others. It asks them a second time if one of them knows of
+    /// a loss inside a recording of another.
     pub fn overview(
         &self,
         own: OwnStream<'_>,
@@ -139,34 +146,37 @@ impl OtherArchives {
         Ok(Overview::of(StreamFacts::merge(all, Detail::Condensed), &self.unseen(range), range, context))
     }
 
-    /// Whether a run in one of the timelines so far is a standby's.
+    /// Returns whether a run is a standby's. It knows only the runs of the timelines that it has calculated so far.
     pub fn is_standby(&self, origin: OriginId) -> bool {
         self.0.standbys.lock().contains(&origin)
     }
 
-    /// Those of each archive that answers, and the unfinished segments of the others.
+    /// Returns the facts of each archive that answers, with this node's own last, and the times of the other archives' unfinished
+    /// segments that can't be read from here.
     fn facts(&self, own: OwnStream<'_>, query: &FactsQuery) -> Result<(Vec<StreamFacts>, Vec<UnseenPeriod>)> {
         let mut tails = Vec::new();
-        let of_other = |archive: &Arc<Asked>| {
+        let of_other = |archive: &Arc<ArchiveClient>| {
             let answer = archive.ask(About::Facts(query.clone()))?;
             let facts: StreamFacts =
-                serde_json::from_slice(&answer).map_err(|error| archive.garbled(error))?;
+                serde_json::from_slice(&answer).map_err(|error| archive.fail_unreadable(error))?;
             tails.extend(facts.unreadable_tails.iter().map(|tail| UnseenPeriod {
                 time: TimeRange::new(tail.start, tail.end),
-                detail: archive.place("has yet to complete a segment"),
+                detail: archive.describe_place("has yet to complete a segment"),
             }));
             Ok::<_, ArchiveError>(facts)
         };
-        // Before this archive: a segment that is copied here in between is then in both answers, not in neither.
+        // The others are asked first: a segment that is copied here in between is then in both answers, not in neither.
         let mut all: Vec<StreamFacts> = self.0.archives.iter().flat_map(of_other).collect();
         all.push(StreamFacts::read(own.runs, own.tails, own.site, query)?);
         Ok((all, tails))
     }
 
+    /// Returns the parts of `range` of which an archive that has failed to answer may have footage.
     fn unseen(&self, range: TimeRange) -> Vec<UnseenPeriod> {
         self.0.archives.iter().flat_map(|archive| archive.unseen(range)).collect()
     }
 
+    /// Returns the first events that match `query` in this node's archive and all others.
     pub fn events(&self, own: &ArchiveReader, site: &SiteId, query: &EventQuery) -> Result<FoundEvents> {
         let here = questions::events(own, site, query)?.into_iter();
         let mut events: Vec<_> = here.map(|event| (event.ledger.origin, event.seq, event.entry)).collect();
@@ -192,23 +202,24 @@ impl OtherArchives {
         })
     }
 
-    /// `None` only if all archives have answered that they lack it.
+    /// Finds a segment in the other archives. It returns `None` only if all of them have answered that they lack it.
     pub fn segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<Option<OtherSegment>> {
-        let (mut ahead, key) = (self.0.ahead.lock(), (ledger.clone(), number));
-        if let Some(segment) = ahead.get(&key) {
+        let mut read_ahead = self.0.read_ahead.lock();
+        let key = (ledger.clone(), number);
+        if let Some(segment) = read_ahead.get(&key) {
             return Ok(Some(segment.clone()));
         }
         // A player asks for one segment, an export for thousands.
-        let count = (ahead.len() as u64 * 4).clamp(1, SEGMENTS_MAX);
+        let count = (read_ahead.len() as u64 * 4).clamp(1, SEGMENTS_MAX);
         let mut failure = None;
         for archive in &self.0.archives {
-            match segments(archive, About::Segments { ledger: ledger.clone(), first: number, count }) {
+            match ask_segments(archive, About::Segments { ledger: ledger.clone(), first: number, count }) {
                 Ok(found) if found.contains_key(&number) => {
-                    *ahead = found
+                    *read_ahead = found
                         .into_iter()
                         .map(|(number, segment)| ((ledger.clone(), number), segment))
                         .collect();
-                    return Ok(ahead.get(&key).cloned());
+                    return Ok(read_ahead.get(&key).cloned());
                 }
                 Ok(_) => {}
                 Err(error) => failure = Some(error),
@@ -229,7 +240,8 @@ impl OtherArchives {
             Ok(reader) => return Ok(reader),
             Err(error) => error,
         };
-        let (archive, ledger) = (self.segment(ledger, number)?.ok_or(not_here)?.archive, ledger.clone());
+        let archive = self.segment(ledger, number)?.ok_or(not_here)?.archive;
+        let ledger = ledger.clone();
         Ok(SegmentReader::of_other_archive(segment, move |start, length| {
             let end = start.saturating_add(length);
             let piece = |offset: u64| {
@@ -246,10 +258,11 @@ impl OtherArchives {
     }
 }
 
-fn segments(archive: &Arc<Asked>, about: About) -> Result<BTreeMap<SegmentNumber, OtherSegment>> {
+fn ask_segments(archive: &Arc<ArchiveClient>, about: About) -> Result<BTreeMap<SegmentNumber, OtherSegment>> {
     let read = |sent: questions::SentEntry| -> std::result::Result<_, ArchiveError> {
-        let entry = Entry::decode_stored(sent.entry).map_err(|error| archive.garbled(error))?;
-        let number = entry.segment().ok_or_else(|| archive.garbled("the entry is no segment"))?.number;
+        let entry = Entry::decode_stored(sent.entry).map_err(|error| archive.fail_unreadable(error))?;
+        let number =
+            entry.segment().ok_or_else(|| archive.fail_unreadable("the entry is no segment"))?.number;
         let head_before = ChainHead::from_bytes(&sent.head_before);
         Ok((
             SegmentNumber(number),

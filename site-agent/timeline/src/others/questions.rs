@@ -1,5 +1,7 @@
 //! What one archive can ask another about a site, and its answers. Hub nodes of two releases talk, so members are only added.
 
+use archive::unfinished::UnfinishedSegments;
+use archive::{ArchiveReader, ChainedEntry, EventSearch, MarkSearch, StoredEntry};
 use bytes::Bytes;
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -8,100 +10,104 @@ use wire::{LedgerId, SegmentNumber, SiteId, StreamId, TimeRange, proto};
 
 use crate::runs::SiteRunIndex;
 use crate::{Detail, FactsQuery, StreamFacts};
-use archive::unfinished::UnfinishedSegments;
-use archive::{ArchiveReader, ChainedEntry, StoredEntry};
-use archive::{EventSearch, MarkSearch};
 
+/// The most segments in one answer.
 pub(super) const SEGMENTS_MAX: u64 = 256;
-/// Bounds an answer and an export's proof, however often a camera has failed.
+/// The most signed gaps and deletions in an answer and in an export's proof, however often a camera has failed.
 pub(super) const GAP_ENTRIES_MAX: usize = 4096;
+/// The most bytes of a segment that one question can ask for.
 pub(super) const READ_BYTES_MAX: u64 = 16 << 20;
 
+/// A question to another archive. It is sent as JSON.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Question {
     pub(super) site: SiteId,
     pub(super) about: About,
 }
 
+/// What a question asks for.
 #[derive(Serialize, Deserialize)]
 pub(super) enum About {
-    /// Answered with [`StreamFacts`], as JSON.
+    /// Asks what the archive knows about a stream. The answer is [`StreamFacts`], as JSON.
     Facts(FactsQuery),
-    /// Answered with the [`Entries`] of those segments whose footage is there.
+    /// Asks for `count` consecutive segments. The answer has the [`Entries`] of those whose footage is in the archive.
     Segments { ledger: LedgerId, first: SegmentNumber, count: u64 },
-    /// Answered with the bytes.
+    /// Asks for a part of a segment's file. The answer is the bytes themselves.
     Bytes { ledger: LedgerId, number: SegmentNumber, offset: u64, length: u64 },
-    /// Answered with [`Entries`].
+    /// Asks for a stream's events. The answer is [`Entries`].
     Events {
         #[serde(flatten)]
         query: EventQuery,
-        /// Asks for the signed gaps and deletions in the range instead. It is no question of its own, since earlier releases
-        /// would fail on that, and count as unreachable.
+        /// Asks for the signed gaps and deletions in the range instead. This is no question of its own, since earlier releases
+        /// would fail on an unknown question, and count as unreachable.
         #[serde(default)]
         gaps: bool,
     },
-    /// About all of these sites. Answered with [`Indexed`] events, as JSON.
+    /// Searches the typed events of all of these sites. The answer is [`Indexed`] events, as JSON.
     TypedEvents { sites: Vec<SiteId>, search: EventSearch },
-    /// Answered with the [`Indexed`] marks of cameras, as JSON.
+    /// Asks for the marks of the site's cameras. The answer is [`Indexed`] marks, as JSON.
     EventMarks(MarkSearch),
 }
 
-/// What the index of typed events has.
+/// The result of a search in one archive's index of typed events.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Indexed<T> {
     pub(super) found: Vec<T>,
-    /// The sites for which it isn't complete yet.
+    /// The sites whose index isn't complete yet.
     pub(super) indexing: Vec<SiteId>,
-    /// The search was [detailed](EventSearch::is_detailed), and was understood.
+    /// Whether the search was [detailed](EventSearch::is_detailed), and the archive's release has understood that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_detailed: bool,
 }
 
 impl<T> Indexed<T> {
+    /// Runs the search `find`, and notes for which of the sites the index is incomplete.
     pub(super) fn read(
         archive: &ArchiveReader,
         sites: &[SiteId],
         find: impl FnOnce() -> archive::Result<Vec<T>>,
     ) -> archive::Result<Self> {
-        // First, since it may become complete during the search.
+        // This is checked first, since an index may become complete during the search.
         let indexing = sites.iter().filter(|site| archive.is_indexing_events(site)).cloned().collect();
         Ok(Self { found: find()?, indexing, is_detailed: false })
     }
 }
 
-/// The first events of a stream in a range.
+/// A request for the first `limit` events of a stream in a range.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct EventQuery {
     pub stream: StreamId,
     pub range: TimeRange,
-    /// What their kind begins with.
+    /// What the kind of a wanted event begins with.
     pub kind: String,
     pub limit: usize,
 }
 
+/// An answer that consists of entries. It is sent as Protocol Buffers.
 #[derive(Message)]
 pub(super) struct Entries {
     #[prost(message, repeated, tag = "1")]
     pub(super) entries: Vec<SentEntry>,
 }
 
+/// An entry in an answer, with its place in its ledger.
 #[derive(Message)]
 pub(super) struct SentEntry {
     #[prost(bytes = "vec", tag = "1")]
     pub(super) origin: Vec<u8>,
     #[prost(uint64, tag = "2")]
     pub(super) seq: u64,
-    /// As first encoded.
+    /// The entry's bytes, as they were first encoded.
     #[prost(bytes = "bytes", tag = "3")]
     pub(super) entry: Bytes,
-    /// Not of events.
+    /// The head of the ledger's hash chain before this entry. It is empty for events, and if it isn't known.
     #[prost(bytes = "bytes", tag = "4")]
     pub(super) head_before: Bytes,
     #[prost(message, optional, tag = "5")]
     pub(super) receipt: Option<proto::Receipt>,
 }
 
-/// Answers the question of another archive. Reads the index and files.
+/// Answers the question of another archive, by reading this archive's index and files.
 pub fn answer(
     archive: &ArchiveReader,
     tails: &dyn UnfinishedSegments,
@@ -180,6 +186,7 @@ pub fn answer(
     })
 }
 
+/// Returns the first events in one archive that match `query`, without those that have expired.
 pub(super) fn events(
     archive: &ArchiveReader,
     site: &SiteId,
@@ -187,13 +194,17 @@ pub(super) fn events(
 ) -> archive::Result<Vec<StoredEntry>> {
     let is_wanted = |found: &StoredEntry| matches!(found.entry.kind(), Some(Kind::Event(event)) if event.kind.starts_with(&query.kind));
     let camera = archive.cameras_to_search(site, |name| name == query.stream.camera())?.pop();
-    let (hidden, mut events) = (camera.map(|camera| camera.hidden).unwrap_or_default(), Vec::new());
-    archive.query_in_chunks((site, &query.stream), query.range, |piece| {
+    let hidden = camera.map(|camera| camera.hidden).unwrap_or_default();
+    let mut events = Vec::new();
+    archive.query_in_chunks((site, &query.stream), query.range, |chunk| {
         let room = query.limit.saturating_sub(events.len());
         let unless_expired = |found| {
-            archive.is_expired_event(site, &found, &hidden).map(|is| (!is).then_some(found)).transpose()
+            archive
+                .is_expired_event(site, &found, &hidden)
+                .map(|is_expired| (!is_expired).then_some(found))
+                .transpose()
         };
-        events.extend(piece.into_iter().filter(is_wanted).filter_map(unless_expired).take(room));
+        events.extend(chunk.into_iter().filter(is_wanted).filter_map(unless_expired).take(room));
     })?;
     events.into_iter().collect()
 }

@@ -3,37 +3,41 @@
 use std::collections::BTreeMap;
 
 use api::events::{CameraMarks, TypedEvent};
+use archive::{ArchiveReader, EventPosition, EventSearch, MarkSearch, Result, join_marks, merge_events};
 use serde::de::DeserializeOwned;
 use wire::SiteId;
 
 use super::OtherArchives;
-use super::link::Asked;
+use super::link::ArchiveClient;
 use super::questions::{About, Indexed};
-use archive::{ArchiveReader, Result};
-use archive::{EventPosition, EventSearch, MarkSearch, join_marks, merge_events};
 
+/// Completes the sentence "on hub-1, which …" for an archive whose index of events is incomplete.
 const INDEXING: &str = "is still indexing the events from before its update";
 
+/// A page of the typed events that were found in all archives.
 pub struct FoundPage {
     pub events: Vec<TypedEvent>,
-    /// `None` on the last page.
+    /// The position from which the search continues, or `None` on the last page.
     pub next: Option<EventPosition>,
     /// Why a site may have further events: for example "on hub-1, which is down".
     pub elsewhere: BTreeMap<SiteId, String>,
 }
 
+/// The marks of each camera's events, from all archives.
 pub struct FoundMarks {
     pub cameras: Vec<CameraMarks>,
+    /// Why there may be further marks: for example "on hub-1, which is down".
     pub elsewhere: Option<String>,
 }
 
-/// Blocks.
+/// Returns a page of the sites' typed events, from this node's archive and all others. It blocks until they have answered or
+/// failed.
 pub fn search_events(
     own: &ArchiveReader,
     sites: &BTreeMap<SiteId, OtherArchives>,
     search: &EventSearch,
 ) -> Result<FoundPage> {
-    // One more tells whether there is another page.
+    // One event more than the limit tells whether there is another page.
     let search = EventSearch { limit: search.limit.saturating_add(1), ..search.clone() };
     let question = |sites| About::TypedEvents { sites, search: search.clone() };
     let here = |sites: &[SiteId]| own.search_events_of(sites, &search);
@@ -43,7 +47,8 @@ pub fn search_events(
 }
 
 impl OtherArchives {
-    /// Blocks.
+    /// Returns the marks of a site's events, joined from this node's archive and all others. It blocks until they have answered
+    /// or failed.
     pub fn event_marks(&self, own: &ArchiveReader, site: &SiteId, search: &MarkSearch) -> Result<FoundMarks> {
         let sites = [(site.clone(), self.clone())].into();
         let question = |_| About::EventMarks(search.clone());
@@ -63,7 +68,8 @@ impl OtherArchives {
     }
 }
 
-/// What all archives have found, and why a site may have more. The others are asked at the same time.
+/// Returns what all archives have found, and why a site may have more. The other archives are asked at the same time, each with
+/// one `question` about all its sites. `here` searches this node's own.
 fn ask_all<T: DeserializeOwned + Send>(
     own: &ArchiveReader,
     sites: &BTreeMap<SiteId, OtherArchives>,
@@ -71,15 +77,15 @@ fn ask_all<T: DeserializeOwned + Send>(
     question: impl Fn(Vec<SiteId>) -> About + Sync,
     here: impl FnOnce(&[SiteId]) -> Result<Vec<T>>,
 ) -> Result<(Vec<T>, BTreeMap<SiteId, String>)> {
-    let mut by_node = BTreeMap::<&str, Vec<&Asked>>::new();
+    let mut by_node = BTreeMap::<&str, Vec<&ArchiveClient>>::new();
     for archive in sites.values().flat_map(|others| &others.0.archives) {
         by_node.entry(archive.node()).or_default().push(archive);
     }
-    let ask = |of_node: &[&Asked]| -> Option<Indexed<T>> {
+    let ask = |of_node: &[&ArchiveClient]| -> Option<Indexed<T>> {
         let first = of_node.first()?;
         let answer = first.ask(question(of_node.iter().map(|archive| archive.site().clone()).collect()));
-        let answer =
-            answer.and_then(|answer| serde_json::from_slice(&answer).map_err(|error| first.garbled(error)));
+        let answer = answer
+            .and_then(|answer| serde_json::from_slice(&answer).map_err(|error| first.fail_unreadable(error)));
         of_node.iter().for_each(|archive| archive.share_failure_of(first));
         answer.ok()
     };
@@ -90,7 +96,7 @@ fn ask_all<T: DeserializeOwned + Send>(
             .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
             .collect()
     });
-    // After the others: an event that is copied here in between is then in both answers, not in neither.
+    // This node's archive is read last: an event that is copied here in between is then in both answers, not in neither.
     let names: Vec<_> = sites.keys().cloned().collect();
     let Indexed { mut found, indexing, .. } = Indexed::read(own, &names, || here(&names))?;
     let mut elsewhere: BTreeMap<_, _> =

@@ -1,3 +1,6 @@
+use archive::fixtures::{append, gap, ledger, open_ledger, site, store_unchecked};
+use archive::unfinished::{NoUnfinishedSegments, UnfinishedSpan};
+use archive::{ArchiveChange, RestoredLedger, VaultArchive, VaultChange, read_counts};
 use bytes::Bytes;
 use proptest::prelude::*;
 use wire::entry::Entry;
@@ -9,9 +12,6 @@ use super::*;
 use crate::coverage::{CoverageState, Viewpoint};
 use crate::others::{ArchiveLink, OtherArchive, OtherArchives, OwnStream};
 use crate::timeline;
-use archive::fixtures::{append, gap, ledger, open_ledger, site, store_unchecked};
-use archive::unfinished::{NoUnfinishedSegments, UnfinishedSpan};
-use archive::{ArchiveChange, RestoredLedger, VaultArchive, VaultChange, read_counts};
 
 const S: i64 = 1_000_000;
 const DAY_S: i64 = 24 * 3600;
