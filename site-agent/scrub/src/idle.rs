@@ -1,6 +1,6 @@
-//! Runs re-reading with the lowest priority.
+//! Lets the scrub run with the lowest priority.
 
-/// Gives this thread the lowest I/O and CPU priority. Errors are ignored: then re-reading slows others down
+/// Gives this thread the lowest I/O and CPU priority. Errors are ignored: then the scrub slows others down
 /// a little.
 #[allow(unsafe_code)]
 pub(crate) fn lower_thread_priority() {

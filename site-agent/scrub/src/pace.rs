@@ -6,10 +6,11 @@ use std::time::Duration;
 const DISK_RATE_MAX: f64 = 50e6;
 /// A file system that would take longer at that rate is an array of disks, and may be read in this time.
 const ARRAY_READ_IN: Duration = Duration::from_secs(10 * 24 * 3600);
-/// The disks read this much of their share at a time.
+/// In one step, a disk reads as many bytes as its rate allows in this time.
 const STEP: Duration = Duration::from_secs(1);
+/// The longest wait for commits after one read.
 const YIELD_MAX: Duration = Duration::from_secs(1);
-/// The time spent reading over which the speed is measured.
+/// One measurement of the speed covers this much time spent reading.
 const MEASURED_FOR: Duration = Duration::from_secs(600);
 
 fn disk_rate_max(size: u64) -> f64 {
@@ -20,39 +21,43 @@ fn sum_of_rates(sizes: &[u64]) -> f64 {
     sizes.iter().map(|size| disk_rate_max(*size)).sum()
 }
 
-/// The highest rate for disks of these sizes together: the configured one, unless that is infinite.
+/// Returns the highest rate for disks of these sizes together: the configured one, unless that is infinite.
 pub(crate) fn rate_max(configured: f64, sizes: &[u64]) -> f64 {
     if configured.is_finite() { configured } else { sum_of_rates(sizes) }
 }
 
-/// In bytes per second.
+/// The rates at which one disk or all disks together are read, in bytes per second.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Pace {
+    /// The average rate, including the pauses between steps.
     pub(crate) rate: f64,
+    /// The highest rate while a file is being read.
     pub(crate) rate_max: f64,
 }
 
 impl Pace {
-    /// The shares of disks of these sizes.
+    /// Divides the rates among disks of these sizes, in proportion to each disk's own limit.
     pub(crate) fn shared(self, sizes: &[u64]) -> Vec<Self> {
-        let (rate, all) = (self.rate.min(self.rate_max), sum_of_rates(sizes));
-        let parts = sizes.iter().map(|size| disk_rate_max(*size) / all);
+        let rate = self.rate.min(self.rate_max);
+        let sum = sum_of_rates(sizes);
+        let parts = sizes.iter().map(|size| disk_rate_max(*size) / sum);
         parts.map(|part| Self { rate: rate * part, rate_max: self.rate_max * part }).collect()
     }
 
+    /// Returns the number of bytes after which a step begins no further segment.
     pub(crate) fn step_bytes(self) -> u64 {
         (self.rate * STEP.as_secs_f64()) as u64
     }
 
-    /// The pause after reading `bytes` in `spent`. It is at least as long as reading took, so that a busy disk
-    /// is used at most half the time.
+    /// Returns the pause after reading `bytes` in `spent`. Up to a limit of 5 s, it is at least as long as reading took, so that a
+    /// busy disk is used at most half the time.
     pub(crate) fn pause_after_read(self, bytes: usize, spent: Duration) -> Duration {
         time_for(bytes, self.rate_max).saturating_sub(spent).max(spent).min(Duration::from_secs(5))
     }
 
-    /// How long to wait for commits after reading `bytes`. A busy hub always has some, so it is a quarter of the time that
-    /// the period leaves for these bytes.
-    pub(crate) fn patience(self, bytes: usize) -> Duration {
+    /// Returns how long to wait for commits at most, after reading `bytes`. A busy hub always has commits waiting, so this is only a
+    /// quarter of the time that the period leaves for these bytes.
+    pub(crate) fn commit_wait_max(self, bytes: usize) -> Duration {
         (time_for(bytes, self.rate) / 4).min(YIELD_MAX)
     }
 }
@@ -78,6 +83,7 @@ impl MeasuredSpeed {
         }
     }
 
+    /// Returns the bytes per second of the last complete measurement, if there is one.
     pub(crate) fn latest(&self) -> Option<f64> {
         self.latest
     }
@@ -114,8 +120,8 @@ mod tests {
 
     #[test]
     fn commits_are_only_waited_for_as_long_as_the_period_allows() {
-        let patience = |rate| Pace { rate, rate_max: 50e6 }.patience(200_000);
-        assert_eq!([1e3, 0.0, 25e6].map(patience), [YIELD_MAX, YIELD_MAX, Duration::from_millis(2)]);
+        let commit_wait_max = |rate| Pace { rate, rate_max: 50e6 }.commit_wait_max(200_000);
+        assert_eq!([1e3, 0.0, 25e6].map(commit_wait_max), [YIELD_MAX, YIELD_MAX, Duration::from_millis(2)]);
     }
 
     #[test]

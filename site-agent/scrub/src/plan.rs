@@ -1,4 +1,4 @@
-//! How fast an archive is re-read, and the progress. Pure: no clock, no disk.
+//! How fast an archive is re-read, and how far a pass has come. Pure: no clock, no disk.
 //!
 //! A pass reads every disk once, in the order of ledgers and entries, spread evenly over the period. So
 //! everything is read once per period, however often the daemon restarts. A pass requested by a person
@@ -6,23 +6,23 @@
 
 use std::time::Duration;
 
-use wire::{LedgerId, Seq, UnixMicros, proto};
-
 use archive::DiskNumber;
 use archive::disks::FIRST;
+use wire::{LedgerId, Seq, UnixMicros, proto};
 
-/// The longest pause, because the amount of data changes.
-const REST_MAX: Duration = Duration::from_secs(24 * 3600);
+/// The longest pause between segments. There is a limit because the amount of data changes meanwhile.
+const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
 
+/// How often an archive is read, and how fast at most.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ScrubRules {
-    /// Everything is read once in this time. `None`: only on request.
+    /// Everything is read once in this time. With `None`, it is read only on request.
     pub period: Option<Duration>,
     /// The highest rate of all disks together, in bytes per second. If infinite, it is derived from the disks.
     pub rate_max: f64,
 }
 
-/// The progress, as stored in the index.
+/// The progress of the current pass and the results of all passes, as they are stored in the index.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct ScrubProgress {
     /// The number of this pass; 0 before the first.
@@ -30,7 +30,7 @@ pub struct ScrubProgress {
     pub pass: u64,
     #[prost(int64, tag = "2")]
     pub began_us: i64,
-    /// With `seq`: the last segment read by release 1928378e, which had one position for all disks.
+    /// Together with `seq`, this names the last segment read by release 1928378e, which had one position for all disks.
     #[prost(message, optional, tag = "3")]
     pub ledger: Option<proto::Ledger>,
     #[prost(uint64, tag = "4")]
@@ -41,7 +41,7 @@ pub struct ScrubProgress {
     /// Bytes read in this pass.
     #[prost(uint64, tag = "6")]
     pub bytes: u64,
-    /// Was this pass requested by a person?
+    /// Whether a person has requested this pass.
     #[prost(bool, tag = "7")]
     pub asked: bool,
     /// When the last complete pass ended; 0 before that.
@@ -52,6 +52,7 @@ pub struct ScrubProgress {
     /// The part of the totals for each additional disk.
     #[prost(message, repeated, tag = "10")]
     pub disks: Vec<DiskTotals>,
+    /// The position of each disk that this pass has begun.
     #[prost(message, repeated, tag = "11")]
     pub positions: Vec<DiskPosition>,
 }
@@ -61,6 +62,7 @@ pub struct ScrubProgress {
 pub struct DiskPosition {
     #[prost(uint32, tag = "1")]
     pub disk: DiskNumber,
+    /// Together with `seq`, this names the segment after which the disk continues.
     #[prost(message, optional, tag = "2")]
     pub ledger: Option<proto::Ledger>,
     #[prost(uint64, tag = "3")]
@@ -78,7 +80,7 @@ pub struct DiskTotals {
     pub totals: ScrubCounters,
 }
 
-/// Counted since the archive was created.
+/// What the scrub has read and found since the archive was created.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub struct ScrubCounters {
     #[prost(uint64, tag = "1")]
@@ -102,9 +104,11 @@ pub struct ScrubCounters {
 }
 
 impl ScrubProgress {
-    /// Begins the next pass.
+    /// Begins the next pass. `asked` says whether a person has requested it.
     pub fn begin(&mut self, now: UnixMicros, asked: bool) {
-        let (pass, ended_us, totals) = (self.pass + 1, self.ended_us, self.totals);
+        let pass = self.pass + 1;
+        let ended_us = self.ended_us;
+        let totals = self.totals;
         let disks = std::mem::take(&mut self.disks);
         *self = Self { pass, began_us: now.0, asked, ended_us, totals, disks, ..Self::default() };
     }
@@ -115,7 +119,7 @@ impl ScrubProgress {
         self.begin(now, false);
     }
 
-    /// The segment after which a disk continues.
+    /// Returns the segment after which a disk continues, or `None` if it is read from the beginning.
     pub fn after(&self, disk: DiskNumber) -> Option<(LedgerId, Seq)> {
         let own = self.positions.iter().find(|position| position.disk == disk);
         let (ledger, seq) = own.map_or((&self.ledger, self.seq), |own| (&own.ledger, own.seq));
@@ -132,6 +136,7 @@ impl ScrubProgress {
         });
     }
 
+    /// Records that this pass has read all of a disk.
     pub fn finish(&mut self, disk: DiskNumber) {
         self.set_position(DiskPosition { disk, finished: true, ..DiskPosition::default() });
     }
@@ -145,9 +150,9 @@ impl ScrubProgress {
         self.positions.push(position);
     }
 
-    /// Counts a result for a disk.
-    pub fn count(&mut self, disk: DiskNumber, one: impl Fn(&mut ScrubCounters)) {
-        one(&mut self.totals);
+    /// Counts a result by calling `add` on the archive's totals, and also on the disk's own if it is an additional disk.
+    pub fn count(&mut self, disk: DiskNumber, add: impl Fn(&mut ScrubCounters)) {
+        add(&mut self.totals);
         if disk == FIRST {
             return;
         }
@@ -156,22 +161,23 @@ impl ScrubProgress {
             self.disks.push(DiskTotals { disk, ..DiskTotals::default() });
             self.disks.len() - 1
         });
-        one(&mut self.disks[at].totals);
+        add(&mut self.disks[at].totals);
     }
 
-    /// The results for a disk. Repairs are only counted for the whole archive.
+    /// Returns the results for a disk. The first disk's are what remains of the totals without the other disks. Repairs and losses
+    /// are only counted for the whole archive.
     pub fn of_disk(&self, disk: DiskNumber) -> ScrubCounters {
-        let of = |one: &DiskTotals| ScrubCounters { repaired: 0, given_up: 0, ..one.totals };
+        let counters = |known: &DiskTotals| ScrubCounters { repaired: 0, given_up: 0, ..known.totals };
         if disk != FIRST {
-            return self.disks.iter().find(|one| one.disk == disk).map(of).unwrap_or_default();
+            return self.disks.iter().find(|known| known.disk == disk).map(counters).unwrap_or_default();
         }
         let mut first = ScrubCounters { repaired: 0, given_up: 0, ..self.totals };
-        for one in &self.disks {
-            first.read_segments -= one.totals.read_segments;
-            first.read_bytes -= one.totals.read_bytes;
-            first.bad -= one.totals.bad;
-            first.missing -= one.totals.missing;
-            first.failing -= one.totals.failing;
+        for additional in &self.disks {
+            first.read_segments -= additional.totals.read_segments;
+            first.read_bytes -= additional.totals.read_bytes;
+            first.bad -= additional.totals.bad;
+            first.missing -= additional.totals.missing;
+            first.failing -= additional.totals.failing;
         }
         first
     }
@@ -193,20 +199,20 @@ impl ScrubProgress {
 pub struct ReadRate {
     /// Bytes per second.
     pub rate: f64,
-    /// The period can't be kept at the allowed rate.
+    /// Whether the period can't be kept at the allowed rate.
     pub late: bool,
     /// The rate at which the rest of the pass ends in time.
     needed: f64,
 }
 
 impl ReadRate {
-    /// Can the period not be kept, if the disks achieve at most this rate?
+    /// Returns whether the period can't be kept, either at the allowed rate or at the rate that was `measured` for the disks.
     pub fn is_late_at(&self, measured: Option<f64>) -> bool {
         self.late || measured.is_some_and(|measured| measured < self.needed)
     }
 }
 
-/// How fast to read now. `None`: not at all.
+/// Returns how fast to read now. Unless a pass was requested, it returns `None` if there is no period or no footage.
 pub fn read_rate(
     rules: &ScrubRules,
     progress: &ScrubProgress,
@@ -219,16 +225,16 @@ pub fn read_rate(
     let period = rules.period.filter(|_| present_bytes > 0)?;
     // If the clock was adjusted, scrubbing must neither stop nor read everything at once.
     let passed = now.since(UnixMicros(progress.began_us)).min(period);
-    let time = (period - passed).max(period / 50).as_secs_f64();
-    let left = present_bytes.saturating_sub(progress.bytes) as f64 / time;
-    // Never slower than the average rate, or the end of a pass would take too long.
-    let wanted = left.max(present_bytes as f64 / period.as_secs_f64());
-    Some(ReadRate { rate: wanted.min(rules.rate_max), late: wanted > rules.rate_max, needed: left })
+    let seconds_left = (period - passed).max(period / 50).as_secs_f64();
+    let needed = present_bytes.saturating_sub(progress.bytes) as f64 / seconds_left;
+    // It never reads more slowly than the average rate, or the end of a pass would take too long.
+    let wanted = needed.max(present_bytes as f64 / period.as_secs_f64());
+    Some(ReadRate { rate: wanted.min(rules.rate_max), late: wanted > rules.rate_max, needed })
 }
 
-/// The time from beginning to read `bytes` to the next segment.
+/// Returns how long after beginning to read `bytes` the next segment is due.
 pub fn pause_between_segments(pace: ReadRate, bytes: u64) -> Duration {
-    Duration::try_from_secs_f64(bytes as f64 / pace.rate).map_or(REST_MAX, |rest| rest.min(REST_MAX))
+    Duration::try_from_secs_f64(bytes as f64 / pace.rate).map_or(PAUSE_MAX, |pause| pause.min(PAUSE_MAX))
 }
 
 #[cfg(test)]

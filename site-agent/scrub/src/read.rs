@@ -3,39 +3,47 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use archive::compare::{FileCheckResult, check};
+use archive::{Archive, ArchiveError, Disk, Result, SegmentEntry};
 use wire::{LedgerId, SegmentNumber, Seq};
 
 use super::pace::Pace;
 use super::status::ScrubStatus;
-use archive::compare::{FileCheckResult, check};
-use archive::{Archive, ArchiveError, Disk, Result, SegmentEntry};
 
-/// Limits of a step: the segments that are read, and those that are looked up, which may be on other disks.
+/// The highest number of segments that a step reads from one disk.
 const READ_MAX: usize = 256;
+/// The highest number of segments that a step looks up in the index for one disk, including those that are on other disks.
 const LOOKED_UP_MAX: usize = 4096;
 /// How often to look whether commits are still waiting.
-const YIELD: Duration = Duration::from_millis(20);
+const COMMIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// What one disk has to read in a step.
 pub(crate) struct DiskStep {
     pub(crate) disk: Arc<Disk>,
+    /// The segment after which the disk continues. With `None`, it begins at the first.
     pub(crate) after: Option<(LedgerId, Seq)>,
     pub(crate) pace: Pace,
 }
 
+/// What a step has found on one disk.
 pub(crate) struct DiskFindings {
-    /// In order. Only the last can be other than intact.
+    /// The segments that were read, in order, with their results. Only the last can be other than intact.
     pub(crate) read: Vec<(SegmentEntry, FileCheckResult)>,
     pub(crate) ending: Ending,
 }
 
+/// Where a step has ended on a disk, and so where the next one continues.
 pub(crate) enum Ending {
+    /// The disk continues after the last segment that was read.
     AtLastRead,
-    /// Nothing of this disk is unread up to this segment.
+    /// The step has reached [`LOOKED_UP_MAX`] at this segment, which may be on another disk. Nothing of this disk is unread up to it.
     LookedUp(LedgerId, Seq),
+    /// The disk has no further segment in this pass.
     DiskFinished,
 }
 
-/// The threads inherit the caller's priority.
+/// Runs the steps at the same time, and returns their findings in the same order. The first runs on the caller's thread, and each
+/// other on a new thread, which inherits the caller's priority.
 pub(crate) fn read_disks(
     archive: &Archive,
     status: &ScrubStatus,
@@ -65,25 +73,28 @@ pub(crate) fn read_disks(
 }
 
 impl DiskStep {
+    /// Checks segments of the disk until one is not intact, or a limit of the step is reached.
     fn read(&self, archive: &Archive, status: &ScrubStatus) -> Result<DiskFindings> {
-        let (mut read, mut bytes, mut after) = (Vec::new(), 0, self.after.clone());
+        let mut read = Vec::new();
+        let mut bytes = 0;
+        let mut after = self.after.clone();
         for _ in 0..LOOKED_UP_MAX {
-            let Some(placed) = archive.next_stored_segment(after.as_ref())? else {
+            let Some(entry) = archive.next_stored_segment(after.as_ref())? else {
                 return Ok(DiskFindings { read, ending: Ending::DiskFinished });
             };
-            after = Some((placed.ledger.clone(), placed.seq));
-            let number = SegmentNumber(placed.segment.number);
-            if archive.disk_number(&placed.ledger, number)? != self.disk.number() {
+            after = Some((entry.ledger.clone(), entry.seq));
+            let number = SegmentNumber(entry.segment.number);
+            if archive.disk_number(&entry.ledger, number)? != self.disk.number() {
                 continue;
             }
-            let path = archive.segment_path(&placed.ledger, number)?;
-            let finding = check(&path, &placed.segment, &mut |bytes, spent| {
-                status.rest(self.pace.pause_after_read(bytes, spent))
-                    && yield_to_commits(archive, status, self.pace.patience(bytes))
+            let path = archive.segment_path(&entry.ledger, number)?;
+            let finding = check(&path, &entry.segment, &mut |bytes, spent| {
+                status.sleep(self.pace.pause_after_read(bytes, spent))
+                    && yield_to_commits(archive, status, self.pace.commit_wait_max(bytes))
             });
             let is_intact = matches!(finding, FileCheckResult::Intact);
-            bytes += placed.segment.bytes;
-            read.push((placed, finding));
+            bytes += entry.segment.bytes;
+            read.push((entry, finding));
             if !is_intact || bytes >= self.pace.step_bytes() || read.len() >= READ_MAX {
                 return Ok(DiskFindings { read, ending: Ending::AtLastRead });
             }
@@ -93,13 +104,13 @@ impl DiskStep {
     }
 }
 
-/// Pauses while commits are waiting. Returns `false` when the thread has to stop.
-fn yield_to_commits(archive: &Archive, status: &ScrubStatus, mut patience: Duration) -> bool {
-    while !patience.is_zero() && archive.pending_change_count() > 0 {
-        if !status.rest(YIELD.min(patience)) {
+/// Pauses while commits are waiting, for at most `time_left`. Returns `false` when the thread has to stop.
+fn yield_to_commits(archive: &Archive, status: &ScrubStatus, mut time_left: Duration) -> bool {
+    while !time_left.is_zero() && archive.pending_change_count() > 0 {
+        if !status.sleep(COMMIT_POLL_INTERVAL.min(time_left)) {
             return false;
         }
-        patience = patience.saturating_sub(YIELD);
+        time_left = time_left.saturating_sub(COMMIT_POLL_INTERVAL);
     }
     true
 }

@@ -10,7 +10,7 @@ use crate::plan::ScrubRules;
 
 const DAY_S: f64 = 86_400.0;
 
-/// How often the whole archive is re-read.
+/// Checks the setting `scrub_days` of `section`, and returns the rules that follow from it. Zero days mean only on request.
 pub fn scrub_interval(section: &str, days: Option<Number>, check: &mut Validator) -> ScrubRules {
     let days = check.number(&format!("{section}.scrub_days"), days, defaults::SCRUB_DAYS_RANGE);
     let days = days.unwrap_or(defaults::SCRUB_DAYS).max(0.0);

@@ -2,19 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use archive::disks::DiskConfig;
+use archive::fixtures::{append, check as verify, ledger, open_ledger, record, segment, site};
+use archive::unfinished::NoUnfinishedSegments;
+use archive::{OpenSegment, TombstoneDestination, VaultArchive, VaultChange, layout};
 use service::metrics::Metrics;
+use timeline::coverage::SpanKind;
+use timeline::{TimelineContext, timeline};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{OriginId, SegmentNumber, TimeRange, UnixMicros, proto};
 
 use super::*;
-use archive::TombstoneDestination;
-use archive::disks::DiskConfig;
-use archive::fixtures::{append, check as verify, ledger, open_ledger, record, segment, site};
-use archive::unfinished::NoUnfinishedSegments;
-use archive::{OpenSegment, VaultArchive, VaultChange, layout};
-use timeline::coverage::SpanKind;
-use timeline::{TimelineContext, timeline};
 
 const OWN: TombstoneDestination = TombstoneDestination::Run(OriginId([9; 16]));
 const VAULT: TombstoneDestination = TombstoneDestination::Vault(OriginId([8; 16]));
@@ -63,13 +62,13 @@ fn flip(path: &Path) {
 /// Why an instant shows no recording, or nothing where it does.
 fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
     let (from, to) = (UnixMicros(at_s * 1_000_000), UnixMicros(at_s * 1_000_000 + 1));
-    let present = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
+    let context = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
     let spans = timeline(
         archive,
         &NoUnfinishedSegments,
         (&site(), &ledger(1).stream),
         TimeRange::new(from, to),
-        present,
+        context,
     )
     .unwrap()
     .spans;
@@ -132,7 +131,7 @@ fn a_restart_goes_on_where_it_stopped() {
     let mut first = scrubber(&archive, RepairSource::Hub);
     first.step(ONE_SEGMENT).unwrap();
     first.step(ONE_SEGMENT).unwrap();
-    first.note();
+    first.save_progress();
     drop((first, archive));
     let archive = Archive::open(dir.path()).unwrap();
     let mut second = scrubber(&archive, RepairSource::Hub);
@@ -167,7 +166,7 @@ fn the_disks_are_read_side_by_side_and_each_goes_on_where_it_stopped() {
     let mut scrub = scrubber(&archive, RepairSource::Hub);
     scrub.step(ONE_SEGMENT).unwrap();
     assert_eq!(read(&scrub), [1, 1, 1]);
-    scrub.note();
+    scrub.save_progress();
     drop((scrub, archive));
 
     let archive = open();
@@ -226,10 +225,10 @@ fn segments_marked_missing_recover_when_their_disk_returns() {
     let mut scrub = scrubber(&archive, RepairSource::Hub);
     pass(&mut scrub);
     assert_eq!((archive.damage_counts().wanted, scrub.progress.totals.missing), (4, 4));
-    scrub.look_again();
+    scrub.recheck_damaged();
     assert_eq!(archive.damage_counts().wanted, 4);
     std::fs::rename(&away, &media).unwrap();
-    scrub.look_again();
+    scrub.recheck_damaged();
     assert_eq!(archive.damage_counts().wanted, 0);
     drop((scrub, archive));
     let report = verify(dir.path());
@@ -246,7 +245,7 @@ fn a_segment_deleted_during_a_pass_is_not_reported_missing() {
     let (at, of, seqs) = (UnixMicros(1), ledger(1), (0..1).into());
     let free = ArchiveChange::Free { ledger: ledger(9), at, of, seqs, cause: GapCause::Expired };
     archive.submit_blocking(free).unwrap();
-    scrub.found(archive.disks().first(), &placed, FileCheckResult::Missing).unwrap();
+    scrub.record_finding(archive.disks().first(), &placed, FileCheckResult::Missing).unwrap();
     assert_eq!((scrub.progress.totals.missing, archive.damage_counts().wanted), (0, 0));
 }
 
