@@ -196,7 +196,7 @@ fn read_intact(
     let hash = entry.segment().map(|segment| segment.hash.as_ref());
     match read {
         Ok(_) if hash == Some(blake3::hash(&object[start..]).as_bytes().as_slice()) => return Ok(true),
-        // The disk is left, which the archive reports. Other footage goes on.
+        // The disk is suspended, which the archive reports. Other footage goes on.
         Err(source) if is_timeout(&source) => return Ok(false),
         Err(source) if is_transient(&source) || source.kind() == std::io::ErrorKind::PermissionDenied => {
             return Err(ArchiveError::Io { what: "read segment", path, source });

@@ -6,10 +6,10 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::time::Duration;
 
+use service::disk_calls::{DiskFile, Wait};
 use wire::proto::Segment;
 
 use crate::footage_files::EncryptedSegment;
-use service::disk_calls::{DiskFile, Wait};
 
 /// Bytes read at a time.
 const PIECE: usize = 256 << 10;

@@ -11,13 +11,13 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, ensure};
 use serde::Serialize;
+use service::disk_calls::DiskFile;
 use wire::footage_key::HubSecret;
 use wire::{SiteId, UnixMicros};
 
 use crate::footage_files::{EncryptedSegment, FootageKeys};
 use selection::Recording;
 pub use selection::Selection;
-use service::disk_calls::DiskFile;
 
 /// How copies are named below their folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

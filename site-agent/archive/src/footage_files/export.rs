@@ -1,4 +1,5 @@
-//! The files of exports and cases. Their records have one length, so that a player can seek in gigabytes.
+//! The files of exports and cases. If they are encrypted, all records but the last have the same length, so that a player can seek
+//! in gigabytes.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -10,39 +11,47 @@ use wire::footage_key::{FileKey, SiteHash};
 use super::format::{FRONT_BYTES, HEAD_BYTES, Head, Record};
 use super::keys::FootageKeys;
 
+/// The plain bytes in one record.
 const BLOCK_BYTES: u64 = 256 << 10;
 const STORED_BLOCK_BYTES: u64 = BLOCK_BYTES + FRONT_BYTES as u64;
-/// Of no site, so the hub opens none of these files.
-const SITE: SiteHash = [0; 16];
+/// The site in the heads of these files. It is the hash of no site, so the hub opens none of them.
+const NO_SITE: SiteHash = [0; 16];
 
-/// Reads and writes like a plain file. What is written is complete only after [`Self::finish`].
+/// A file of an export, which is read and written like a plain file even if it is encrypted. What is written is complete only after
+/// [`Self::finish`].
 pub struct ExportFile {
     file: File,
-    /// `None` if it is plain.
+    /// The state of the encryption. A plain file has none.
     blocks: Option<Blocks>,
 }
 
+/// Presents the records of an encrypted file as plain bytes. It keeps one block decrypted in memory.
 struct Blocks {
     key: FileKey,
+    /// The length of the plain file.
     length: u64,
+    /// The position in the plain file, which is never beyond its end.
     position: u64,
     /// The number of the block in `text`.
     loaded: Option<u64>,
     text: Vec<u8>,
+    /// Whether `text` has changes that aren't in the file yet.
     is_changed: bool,
 }
 
 impl ExportFile {
+    /// Creates or empties a file, which is encrypted if `keys` encrypt new files.
     pub fn create(keys: &FootageKeys, path: &Path) -> io::Result<Self> {
         let mut file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
-        let Some((head, key)) = keys.for_new_file(SITE) else { return Ok(Self { file, blocks: None }) };
+        let Some((head, key)) = keys.for_new_file(NO_SITE) else { return Ok(Self { file, blocks: None }) };
         file.write_all(&head.encode())?;
         Ok(Self { file, blocks: Some(Blocks::new(key, 0)) })
     }
 
-    /// For reading. It may wait a moment for its key.
+    /// Opens a file for reading. It may wait a moment for the file's key.
     pub fn open(keys: &FootageKeys, path: &Path) -> io::Result<Self> {
-        let (mut file, mut front) = (File::open(path)?, Vec::new());
+        let mut file = File::open(path)?;
+        let mut front = Vec::new();
         (&file).take(HEAD_BYTES as u64).read_to_end(&mut front)?;
         file.rewind()?;
         let Some(head) = Head::parse(&front)? else { return Ok(Self { file, blocks: None }) };
@@ -51,7 +60,7 @@ impl ExportFile {
         Ok(Self { file, blocks: Some(Blocks::new(keys.await_key(&head)?, length)) })
     }
 
-    /// Syncs it, and returns its plain length.
+    /// Writes what is still in memory, syncs the file, and returns its plain length.
     pub fn finish(mut self) -> io::Result<u64> {
         self.flush()?;
         self.file.sync_all()?;
@@ -64,6 +73,7 @@ impl Blocks {
         Self { key, length, position: 0, loaded: None, text: Vec::new(), is_changed: false }
     }
 
+    /// Encrypts the loaded block and writes it to the file, if it has changed.
     fn store(&mut self, file: &File) -> io::Result<()> {
         if let Some(number) = self.loaded.filter(|_| self.is_changed) {
             let mut record = Vec::new();
@@ -74,7 +84,7 @@ impl Blocks {
         Ok(())
     }
 
-    /// Loads the block at the position, and returns the place in it.
+    /// Loads the block at the position, and returns the position's offset in that block.
     fn load(&mut self, file: &File) -> io::Result<usize> {
         let number = self.position / BLOCK_BYTES;
         if self.loaded != Some(number) {

@@ -8,14 +8,16 @@ use std::path::Path;
 
 use wire::footage_key::SiteKey;
 
+/// The file in a tmpfs to which the keys of this boot are appended.
 pub(super) struct KeyMemory {
     file: File,
-    /// `None` while the file is empty, and if the system has refused.
+    /// The mapping that keeps the file out of swap space. There is none while the file is empty, or if the system has refused.
     locked: Option<LockedPages>,
 }
 
 impl KeyMemory {
-    /// With the keys of earlier runs in this boot, in the order in which they were added.
+    /// Opens or creates the file in `folder`, which must be in a tmpfs. It also returns the keys of earlier runs in this boot, in the
+    /// order in which they were added.
     pub(super) fn open(folder: &Path) -> io::Result<(Self, Vec<SiteKey>)> {
         if rustix::fs::statfs(folder)?.f_type != libc::TMPFS_MAGIC {
             return Err(io::Error::other("it is not in memory (tmpfs)"));
@@ -31,6 +33,7 @@ impl KeyMemory {
         Ok((memory, bytes.as_chunks().0.iter().copied().map(SiteKey).collect()))
     }
 
+    /// Appends a key. A failure is only logged, since the next run can ask the hub for the key.
     pub(super) fn add(&mut self, key: &SiteKey) {
         match self.file.write_all(&key.0) {
             Ok(()) => self.lock(),
@@ -40,7 +43,8 @@ impl KeyMemory {
         }
     }
 
-    /// The system swaps the files of a tmpfs like any other memory, and they are no part of a process's own.
+    /// Keeps the whole file out of swap space. The system swaps the files of a tmpfs like any other memory, and locking the process's
+    /// own memory doesn't cover them.
     fn lock(&mut self) {
         match LockedPages::of(&self.file) {
             Ok(pages) => self.locked = Some(pages),

@@ -1,5 +1,5 @@
-//! Files with pictures or sound, plain or encrypted. An archive's [`FootageKeys`] decide which a new one is, and open both.
-//! `docs/design/encryption.md` has the format and its reasons.
+//! Files with pictures or sound, plain or encrypted. An archive's [`FootageKeys`] decide whether a new file is encrypted, and
+//! open both kinds. `docs/design/encryption.md` has the format and its reasons.
 
 mod export;
 pub(crate) mod format;

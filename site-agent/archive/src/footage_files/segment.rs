@@ -1,4 +1,4 @@
-//! Segment files, whose records are their parts. All but reading the pictures works without a key.
+//! Encrypted segment files, which have one record for each part. Checking and recovering them needs no key; reading the pictures does.
 
 use std::io;
 use std::ops::Range;
@@ -7,25 +7,28 @@ use bytes::Bytes;
 use media::SegmentIndex;
 use media::read::{RecoveredSegment, follows, fragment_info};
 use prost::Message;
+use service::disk_calls::DiskFile;
 use wire::footage_key::FileKey;
 use wire::proto::{FragmentBox, Locked};
 use wire::{LedgerId, SegmentNumber};
 
 use super::format::{FRONT_BYTES, HEAD_BYTES, Head, Record, damaged};
-use service::disk_calls::DiskFile;
 
 /// Turns the parts of one segment, in order, into the bytes of its file. The default leaves them as they are.
 #[derive(Clone, Default)]
 pub struct SegmentEncoder {
     key: Option<FileKey>,
-    /// Until the first part.
+    /// The file's encoded head, until it has been returned together with the first part.
     head: Vec<u8>,
+    /// The hash of the parts that [`Self::encode`] has taken so far.
     hasher: Option<Box<blake3::Hasher>>,
 }
 
-/// BLAKE3 of a part, and of its file up to its end.
+/// The BLAKE3 hashes that the record of a part contains.
 pub(crate) struct PartHashes {
+    /// The hash of the part alone.
     pub(crate) own: [u8; 32],
+    /// The hash of the plain file up to the end of the part.
     pub(crate) running: [u8; 32],
 }
 
@@ -38,11 +41,12 @@ impl SegmentEncoder {
         self.key.as_ref()
     }
 
-    /// How many of the next bytes belong to no part.
+    /// Returns how many of the next encoded bytes are the file's head, and so belong to no part.
     pub(crate) fn head_bytes(&self) -> usize {
         self.head.len()
     }
 
+    /// Returns the bytes to append to the file for the next part.
     pub fn encode(&mut self, part: &Bytes) -> Bytes {
         if self.key.is_none() {
             return part.clone();
@@ -51,7 +55,8 @@ impl SegmentEncoder {
         self.encode_hashed(part, &PartHashes { own: blake3::hash(part).into(), running })
     }
 
-    /// Saves a recorder from hashing twice. A file takes either this or [`Self::encode`] for all its parts.
+    /// Encodes a part whose hashes are known, which saves a recorder from hashing twice. A file takes either this or [`Self::encode`]
+    /// for all its parts.
     pub(crate) fn encode_hashed(&mut self, part: &Bytes, hashes: &PartHashes) -> Bytes {
         let Some(key) = &self.key else { return part.clone() };
         let note =
@@ -62,12 +67,14 @@ impl SegmentEncoder {
     }
 }
 
+/// Returns what a record's note contains: the hash of the plain file so far, and what the fragment says about itself.
 fn parse_note(note: &[u8]) -> Option<(blake3::Hash, FragmentBox)> {
     let (running, info) = note.split_first_chunk()?;
     Some((blake3::Hash::from_bytes(*running), FragmentBox::decode(info).ok()?))
 }
 
-/// The entry for the intact beginning of a file of either kind, and what its first fragment says about itself.
+/// Rebuilds the entry for the intact beginning of a plain or encrypted file, and also returns what its first fragment says about
+/// itself. Returns `None` if the file has no intact fragment.
 pub fn rebuild_entry(file: &[u8]) -> Option<(RecoveredSegment, FragmentBox)> {
     if Head::parse(file).ok()?.is_none() {
         let rebuilt = media::read::rebuild_entry(SegmentNumber(0), file).ok()?;
@@ -77,7 +84,9 @@ pub fn rebuild_entry(file: &[u8]) -> Option<(RecoveredSegment, FragmentBox)> {
     let header =
         Record::parse(&file[HEAD_BYTES..]).ok().filter(|header| parse_note(header.note).is_some())?;
     let mut index = SegmentIndex::begin_hashed(SegmentNumber(0), header.text.len(), header.hash());
-    let (mut valid_bytes, mut first, mut last) = (HEAD_BYTES + header.stored_bytes(), None, None);
+    let mut valid_bytes = HEAD_BYTES + header.stored_bytes();
+    let mut first = None;
+    let mut last = None;
     while let Ok(record) = Record::parse(&file[valid_bytes..])
         && let Some((running, info)) = parse_note(record.note)
         && last.as_ref().is_none_or(|(_, before)| follows(before, &info))
@@ -87,7 +96,9 @@ pub fn rebuild_entry(file: &[u8]) -> Option<(RecoveredSegment, FragmentBox)> {
         first.get_or_insert_with(|| info.clone());
         last = Some((running, info));
     }
-    let (first, segment) = (first?, index.finish(last?.0));
+    let first = first?;
+    let (file_hash, _) = last?;
+    let segment = index.finish(file_hash);
     let ledger = LedgerId::from_proto(first.ledger.as_ref()).ok()?;
     Some((RecoveredSegment { segment, ledger, number: SegmentNumber(first.segment), valid_bytes }, first))
 }
@@ -95,37 +106,43 @@ pub fn rebuild_entry(file: &[u8]) -> Option<(RecoveredSegment, FragmentBox)> {
 /// Where the records of an encrypted file are, as far as they are complete.
 pub(crate) struct EncryptedSegment {
     pub(crate) head: Head,
-    parts: Vec<Place>,
-    /// Nothing follows the last record.
+    parts: Vec<PartLocation>,
+    /// Whether the file ends with its last complete record.
     pub(crate) is_whole: bool,
 }
 
-struct Place {
+/// The bytes that a part takes in the encrypted file, as a record, and those that it would take in the plain file.
+struct PartLocation {
     stored: Range<u64>,
     plain: Range<u64>,
 }
 
 impl EncryptedSegment {
-    /// `None` for a plain file.
+    /// Finds the records of a file by their lengths, without verifying their checksums. Returns `None` for a plain file.
     pub(crate) fn read(file: &DiskFile) -> io::Result<Option<Self>> {
         let Some(head) = Head::read(file)? else { return Ok(None) };
-        let (length, mut parts, mut stored, mut plain) = (file.length()?, Vec::new(), HEAD_BYTES as u64, 0);
+        let length = file.length()?;
+        let mut parts = Vec::new();
+        let mut stored = HEAD_BYTES as u64;
+        let mut plain = 0;
         while stored + FRONT_BYTES as u64 <= length {
-            let (note, text) =
+            let (note_bytes, text_bytes) =
                 Record::lengths(&file.read_at(stored, FRONT_BYTES as u64)?).ok_or_else(damaged)?;
-            let place = Place {
-                stored: stored..stored + (FRONT_BYTES + note + text) as u64,
-                plain: plain..plain + text as u64,
+            let location = PartLocation {
+                stored: stored..stored + (FRONT_BYTES + note_bytes + text_bytes) as u64,
+                plain: plain..plain + text_bytes as u64,
             };
-            if note + text == 0 || place.stored.end > length {
+            if note_bytes + text_bytes == 0 || location.stored.end > length {
                 break;
             }
-            (stored, plain) = (place.stored.end, place.plain.end);
-            parts.push(place);
+            stored = location.stored.end;
+            plain = location.plain.end;
+            parts.push(location);
         }
         Ok(Some(Self { head, parts, is_whole: stored == length }))
     }
 
+    /// Returns the number of complete parts, including the header.
     pub(crate) fn parts(&self) -> usize {
         self.parts.len()
     }
@@ -134,27 +151,27 @@ impl EncryptedSegment {
         self.parts.last().map_or(0, |last| last.plain.end)
     }
 
-    fn stored(&self, file: &DiskFile, part: usize) -> io::Result<Vec<u8>> {
+    fn read_record(&self, file: &DiskFile, part: usize) -> io::Result<Vec<u8>> {
         let stored = &self.parts.get(part).ok_or_else(damaged)?.stored;
         file.read_at(stored.start, stored.end - stored.start)
     }
 
-    /// Checks a part. Returns its length, and the hash of the plain file up to its end.
+    /// Verifies the checksum of a part. Returns its length, and the hash that its note gives for the plain file up to its end.
     pub(crate) fn check(&self, file: &DiskFile, part: usize) -> io::Result<(usize, blake3::Hash)> {
-        let stored = self.stored(file, part)?;
+        let stored = self.read_record(file, part)?;
         let record = Record::parse(&stored)?;
         Ok((record.text.len(), parse_note(record.note).ok_or_else(damaged)?.0))
     }
 
-    /// What a fragment says about itself. It is read whole, since footage is deleted by these times.
+    /// Returns what a fragment says about itself. Its whole record is read and verified, since footage is deleted by these times.
     pub(crate) fn info(&self, file: &DiskFile, part: usize) -> Option<FragmentBox> {
-        let (_, info) = parse_note(Record::parse(&self.stored(file, part).ok()?).ok()?.note)?;
+        let (_, info) = parse_note(Record::parse(&self.read_record(file, part).ok()?).ok()?.note)?;
         info.ledger.is_some().then_some(info)
     }
 
-    /// A part as it is, with what the hub needs to open it.
+    /// Returns a part still encrypted, with what the hub needs to open it.
     pub(crate) fn locked_part(&self, file: &DiskFile, part: usize) -> io::Result<(Bytes, Locked)> {
-        let stored = Bytes::from(self.stored(file, part)?);
+        let stored = Bytes::from(self.read_record(file, part)?);
         let Record { seal, text, .. } = Record::parse(&stored)?;
         Ok((
             stored.slice_ref(text),
@@ -162,22 +179,24 @@ impl EncryptedSegment {
         ))
     }
 
+    /// Returns a part decrypted.
     pub(crate) fn part(&self, file: &DiskFile, key: &FileKey, part: usize) -> io::Result<Vec<u8>> {
-        Record::parse(&self.stored(file, part)?)?.open(key)
+        Record::parse(&self.read_record(file, part)?)?.open(key)
     }
 
-    /// Bytes of the plain file.
+    /// Returns a range of the plain file, for which it decrypts the parts that the range touches.
     pub(crate) fn range(&self, file: &DiskFile, key: &FileKey, wanted: Range<u64>) -> io::Result<Vec<u8>> {
         if wanted.end > self.plain_bytes() {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         let mut bytes = Vec::new();
-        for (part, Place { plain, .. }) in self.parts.iter().enumerate() {
+        for (part, PartLocation { plain, .. }) in self.parts.iter().enumerate() {
             if *plain == wanted {
                 return self.part(file, key, part);
             }
-            let [from, to] = [wanted.start, wanted.end]
-                .map(|at| (at.clamp(plain.start, plain.end) - plain.start) as usize);
+            let offset_in_part = |at: u64| (at.clamp(plain.start, plain.end) - plain.start) as usize;
+            let from = offset_in_part(wanted.start);
+            let to = offset_in_part(wanted.end);
             if from < to {
                 bytes.extend_from_slice(self.part(file, key, part)?.get(from..to).ok_or_else(damaged)?);
             }

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use service::config::check::Validator;
 use service::config::values::{Flag, Text};
+use service::disk_calls::{self, briefly, is_timeout};
 use service::startup::check_writable;
 
 use crate::store::disks::probe::why_not_writable;
 use crate::store::disks::{DISKS_MAX, DiskConfig};
-use service::disk_calls::{self, briefly, is_timeout};
 
 #[derive(Deserialize, Default)]
 #[serde(expecting = "a section, [[archive.disk]]", default)]

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use service::disk_calls;
 use service::failpoint;
 use wire::entry::Entry;
 use wire::proto::GapCause;
@@ -23,7 +24,6 @@ use super::index::FileDisposal;
 use super::records::LedgerSender;
 use super::transient::retry_transient;
 use super::{Archive, ArchiveError, ArchiveEvent, ArchiveReader, Result, SegmentEntry, layout};
-use service::disk_calls;
 
 /// The longest time that one entry about deletions covers. Queries rely on this ([`super::query`]).
 pub const TOMBSTONE_SPAN_MAX: std::time::Duration = std::time::Duration::from_secs(3600);

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use service::disk_calls;
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, SiteId};
 
 use crate::store::change::ArchiveChange;
@@ -16,7 +17,6 @@ use crate::store::eviction::Eviction;
 use crate::store::moved_segments::delete_open_if_moved;
 use crate::store::recover::{RecoveredFile, salvage_or_discard};
 use crate::store::{Archive, ArchiveError, ArchiveReader, LedgerRecord, Result, layout, random_origin_id};
-use service::disk_calls;
 
 /// Segments per change.
 const STEP: usize = 1024;

@@ -14,11 +14,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
+use service::disk_calls::{DiskCalls, Wait, briefly, is_timeout, on_disk, while_disk_answers};
 
 use super::ballast::Ballast;
 use super::file_system::{FileSystem, Inodes, RecentAnswer};
 use super::refusals::Refusals;
-use service::disk_calls::{DiskCalls, Wait, briefly, is_timeout, on_disk, while_disk_answers};
 
 const MIB: u64 = 1 << 20;
 /// If no space could be freed, this is the wait until the next attempt.

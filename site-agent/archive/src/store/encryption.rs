@@ -4,13 +4,13 @@ use std::io;
 use std::ops::Range;
 use std::path::Path;
 
+use service::disk_calls::DiskFile;
 use wire::footage_key::RecoveryFingerprint;
 use wire::{LedgerId, RangeSet, SiteId, TimeRange};
 
 use super::{Archive, ArchiveError, ArchiveReader, Result, StoredSegment, layout};
 use crate::footage_files::format::Head;
 use crate::footage_files::{FootageKeys, SegmentEncoder, Stretch};
-use service::disk_calls::DiskFile;
 
 /// About two days. It bounds what is missed between two files that happen to have the same key.
 const STRETCH_ENTRIES_MAX: u64 = 16_384;

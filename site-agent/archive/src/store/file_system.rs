@@ -7,7 +7,6 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-
 use service::disk_calls::is_timeout;
 
 /// How long an answer is used again, if it leaves ample room.

@@ -8,6 +8,7 @@ use std::fs;
 use std::path::Path;
 
 use serde::Serialize;
+use service::disk_calls::DiskFile;
 use wire::entry::part_lengths;
 use wire::proto::Segment;
 use wire::{LedgerId, Seq, SiteId};
@@ -20,7 +21,6 @@ use super::records::LedgerRecord;
 use super::{Archive, ArchiveError, Result};
 use crate::compare::{FileCheckResult, check};
 use crate::footage_files::SegmentEncoder;
-use service::disk_calls::DiskFile;
 
 /// Entries per change.
 const ENTRIES: u64 = 512;

@@ -17,11 +17,11 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use service::disk_calls::{self, is_timeout, on_disk};
 use wire::{LedgerId, SegmentNumber, SiteId};
 
 use super::transient::retry_transient;
 use super::{ArchiveError, Result, read_counts};
-use service::disk_calls::{self, is_timeout, on_disk};
 
 const SEGMENTS_PER_FOLDER: u64 = 1000;
 

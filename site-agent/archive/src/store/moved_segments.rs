@@ -3,11 +3,11 @@
 
 use std::path::Path;
 
+use service::disk_calls;
 use wire::{LedgerId, SegmentNumber};
 
 use super::disks::Disk;
 use super::{Archive, layout};
-use service::disk_calls;
 
 /// Deletes a segment's file if another disk has a file of that segment which is no shorter. Returns whether it did.
 pub(super) fn delete_if_moved(

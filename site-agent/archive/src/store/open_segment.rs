@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use service::disk_calls::{self, DiskFile, Wait, is_timeout};
 use service::failpoint;
 use wire::footage_key::FileKey;
 use wire::{LedgerId, SegmentNumber};
@@ -18,7 +19,6 @@ use super::error::means_no_space;
 use super::{ArchiveError, Inner, Result, layout};
 use crate::footage_files::format::Record;
 use crate::footage_files::{PartHashes, SegmentEncoder};
-use service::disk_calls::{self, DiskFile, Wait, is_timeout};
 
 /// A longer segment doesn't stay in memory. If its disk fails, it is recovered when that is back.
 const KEPT_BYTES_MAX: u64 = 64 << 20;

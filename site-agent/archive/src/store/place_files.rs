@@ -7,6 +7,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use service::disk_calls::{self, DiskFile};
 use service::failpoint;
 use wire::{LedgerId, SegmentNumber, SiteId, proto};
 
@@ -15,7 +16,6 @@ use super::disk_number::FIRST;
 use super::disks::Disk;
 use super::{ArchiveError, Inner, Result, layout};
 use crate::compare::{FileCheckResult, check, forget_file};
-use service::disk_calls::{self, DiskFile};
 
 pub(super) struct Placement {
     disk: Arc<Disk>,

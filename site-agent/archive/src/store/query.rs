@@ -17,21 +17,21 @@ pub struct StoredEntry {
     pub start: UnixMicros,
     pub end: UnixMicros,
     pub entry: Entry,
-    /// Is the footage here?
+    /// Whether this archive has the footage.
     pub present: bool,
-    /// Was the footage here, but is damaged?
+    /// Whether the footage was here, but is damaged.
     pub damaged: bool,
-    /// Is it on a missing disk?
+    /// Whether the footage is on a missing disk.
     pub away: bool,
-    /// At a site: has the vault acknowledged it?
+    /// Whether the vault has acknowledged the entry. This is meant for a site.
     pub acked: bool,
-    /// Does the hub have the footage, but not this archive?
+    /// Whether the hub has the footage, but not this archive: the ledger has ended, and the footage is neither present, damaged nor gone.
     pub missing: bool,
-    /// The footage won't arrive here any more.
+    /// Whether the footage won't arrive here any more.
     pub gone: bool,
-    /// When this archive learned of it.
+    /// When this archive learned of the entry.
     pub received: Option<UnixMicros>,
-    /// Written by the site's own recorder, not by a standby.
+    /// Whether the entry was written by the site's own recorder, and not by a standby.
     pub by_site: bool,
 }
 
@@ -41,6 +41,7 @@ impl StoredEntry {
     }
 }
 
+/// Returns the entries of a stream in a range of time, each with the state that its ledger has for it.
 pub(super) fn query(
     inner: &Inner,
     site: &SiteId,
@@ -67,15 +68,15 @@ pub(super) fn query(
         });
     }
     let ledgers = inner.ledgers.read();
-    for located in &mut found {
-        if let Some(record) = ledgers.get(&located.ledger) {
-            located.present = in_ranges(&record.present_ranges, located.seq);
-            located.damaged = in_ranges(&record.damaged_ranges, located.seq);
-            located.away = in_ranges(&record.away_ranges, located.seq);
-            located.acked = in_ranges(&record.acked_ranges, located.seq);
-            located.gone = in_ranges(&record.gone_ranges, located.seq);
-            located.by_site = record.is_recorded_by_site();
-            located.missing = record.ended && !located.present && !located.damaged && !located.gone;
+    for stored in &mut found {
+        if let Some(record) = ledgers.get(&stored.ledger) {
+            stored.present = in_ranges(&record.present_ranges, stored.seq);
+            stored.damaged = in_ranges(&record.damaged_ranges, stored.seq);
+            stored.away = in_ranges(&record.away_ranges, stored.seq);
+            stored.acked = in_ranges(&record.acked_ranges, stored.seq);
+            stored.gone = in_ranges(&record.gone_ranges, stored.seq);
+            stored.by_site = record.is_recorded_by_site();
+            stored.missing = record.ended && !stored.present && !stored.damaged && !stored.gone;
         }
     }
     Ok(found)
@@ -85,7 +86,7 @@ pub(super) fn query(
 const PIECE: Duration = Duration::from_secs(12 * 3600);
 
 impl ArchiveReader {
-    /// The entry of a segment whose file is here.
+    /// Returns the seq and the entry of a segment, or `None` unless its footage is present.
     pub fn present_segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<Option<(Seq, Entry)>> {
         let Some(seq) = self.seq_of(ledger, number)?.filter(|seq| self.is_present(ledger, *seq)) else {
             return Ok(None);
@@ -93,31 +94,33 @@ impl ArchiveReader {
         Ok(self.entry(ledger, seq)?.map(|entry| (seq, entry)))
     }
 
-    /// Queries a range in pieces. An entry that extends over the end of a piece is only returned with the
-    /// piece in which it begins.
+    /// Queries a range in pieces, and passes the entries of each to `take`. An entry that extends over the end of a piece is only
+    /// passed with the piece in which it begins.
     pub fn query_in_chunks(
         &self,
         (site, stream): (&SiteId, &StreamId),
         range: TimeRange,
         mut take: impl FnMut(Vec<StoredEntry>),
     ) -> Result<()> {
-        let mut asked = range.start;
-        while asked < range.end {
-            let until = range.end.min(asked + PIECE);
-            let mut piece = self.query(site, stream, TimeRange::new(asked, until))?;
-            piece.retain(|one| asked == range.start || one.start >= asked);
+        let mut from = range.start;
+        while from < range.end {
+            let until = range.end.min(from + PIECE);
+            let mut piece = self.query(site, stream, TimeRange::new(from, until))?;
+            piece.retain(|stored| from == range.start || stored.start >= from);
             take(piece);
-            asked = until;
+            from = until;
         }
         Ok(())
     }
 
-    /// Complete only for ledgers that [have extents](super::LedgerRecord::has_extents).
+    /// Returns the extents of a stream in a range, each with the origin of its ledger. They are complete only for ledgers that
+    /// [have extents](super::LedgerRecord::has_extents).
     pub fn extents(&self, stream: (&SiteId, &StreamId), range: TimeRange) -> Result<Vec<(OriginId, Extent)>> {
         self.inner.index.extents(stream, range)
     }
 
-    /// One extent for each remaining entry, which is slow but works for any ledger.
+    /// Returns one extent for each remaining entry, and the extents of pruned entries. Unlike [`Self::extents`], it is slow but works
+    /// for any ledger.
     pub fn entries_as_extents(
         &self,
         stream: (&SiteId, &StreamId),
@@ -132,12 +135,12 @@ impl ArchiveReader {
     }
 }
 
-/// The ranges must be in order, as in a ledger's record.
+/// Returns whether one of the ranges contains `seq`. They must be in order, as in a ledger's record.
 pub fn in_ranges(ranges: &[wire::proto::Range], seq: Seq) -> bool {
     ranges.get(ranges.partition_point(|range| range.end <= seq.0)).is_some_and(|range| range.start <= seq.0)
 }
 
-/// The time that an entry covers, if it belongs on the timeline.
+/// Returns the time that an entry covers, if it belongs on the timeline.
 pub fn span_of(entry: &Entry) -> Option<TimeRange> {
     let (start, end) = match entry.kind()? {
         Kind::Segment(segment) => (segment.start_us, segment.end_us),

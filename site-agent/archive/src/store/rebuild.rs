@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use service::disk_calls;
 use wire::{LedgerId, SegmentNumber, Seq, SiteId};
 
 use super::change::ArchiveChange;
@@ -16,7 +17,6 @@ use super::disks::Disk;
 use super::recover::{RecoveredFile, salvage_or_discard};
 use super::{Archive, ArchiveError, Result, layout};
 use crate::compare::{FileCheckResult, check};
-use service::disk_calls;
 
 impl Archive {
     /// The file for an entry without footage, if one of the disks has a matching file at the expected path.

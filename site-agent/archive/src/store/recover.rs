@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 
+use service::disk_calls::{self, is_timeout, on_disk, while_disk_answers};
 use wire::proto::{self, ClockSetting, entry::Kind};
 use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, UnixMicros};
 
@@ -17,25 +18,24 @@ use super::moved_segments::{delete_if_moved, delete_open_if_moved};
 use super::transient::{is_transient, retry_transient};
 use super::{Archive, ArchiveError, Result, layout};
 use crate::footage_files::rebuild_entry;
-use service::disk_calls::{self, is_timeout, on_disk, while_disk_answers};
 
 /// A file with complete fragments but without an entry.
 #[derive(Debug)]
 pub struct RecoveredFile {
-    /// The ledger that it was recorded for.
+    /// The ledger that the file was recorded for.
     pub ledger: LedgerId,
-    /// Its number in that ledger.
+    /// The segment's number in that ledger.
     pub number: SegmentNumber,
     /// The content of the entry for the new ledger. The `number` has to be set.
     pub segment: proto::Segment,
     /// The file, truncated after the last complete fragment.
     pub file: PathBuf,
-    /// When its first frame arrived, in microseconds since that boot.
+    /// When the first frame arrived, in microseconds since the boot in which it was recorded.
     began_boot_us: u64,
 }
 
 impl RecoveredFile {
-    /// Marks it as its recorder would have, if its clock hadn't been compared with the hub's.
+    /// Notes in the segment how the clock was set, as its recorder would have done, if that clock hadn't been compared with the hub's.
     pub(super) fn note_unchecked_clock(&mut self, archive: &Archive) {
         let is_unchecked =
             self.segment.clock_offset_us.is_none() && self.ledger.origin.kind() == OriginKind::Recorder;
@@ -53,8 +53,7 @@ impl RecoveredFile {
         }
     }
 
-    /// The change that adds it to a new run's ledger under this number, with a reference to its former
-    /// name.
+    /// Returns the change that adds the file to a new run's ledger under this number, with a reference to its former name.
     pub fn into_change(self, origin: OriginId, number: SegmentNumber, at: UnixMicros) -> ArchiveChange {
         let segment =
             proto::Segment { number: number.0, recovered_from: Some(self.former_name()), ..self.segment };
@@ -63,12 +62,12 @@ impl RecoveredFile {
     }
 }
 
-/// What earlier runs have left.
+/// The unfinished files and the open ledgers that earlier runs have left.
 #[derive(Debug)]
 pub struct PreviousRunLeftovers {
     /// Files to be added to the new run's ledgers.
     pub files: Vec<RecoveredFile>,
-    /// Ledgers to be ended afterwards. Not before, since files of ended ledgers aren't searched for again.
+    /// Ledgers to be ended once the files are added. They must not be ended before, since files of ended ledgers aren't searched for.
     pub ledgers: Vec<LedgerId>,
 }
 
@@ -88,13 +87,14 @@ fn is_from_local_standby(archive: &Archive, ledger: &LedgerId) -> bool {
     archive.ledger(ledger).is_some_and(|record| record.is_from_local_standby())
 }
 
-/// Searches all disks in use. Disks that are connected later are handled by [`super::disks`].
-fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<PreviousRunLeftovers> {
-    let mut ledgers: Vec<_> = archive.open_ledgers().into_iter().filter(own).collect();
+/// Searches all disks in use for leftovers of the ledgers that `is_own` accepts. Disks that are connected later are handled by
+/// [`super::disks`].
+fn collect(archive: &Archive, is_own: &dyn Fn(&LedgerId) -> bool) -> Result<PreviousRunLeftovers> {
+    let mut ledgers: Vec<_> = archive.open_ledgers().into_iter().filter(is_own).collect();
     let mut recovered: Vec<RecoveredFile> = Vec::new();
     for disk in archive.disks().in_use() {
-        let files = match unfinished_files(archive, &disk, &ledgers, own) {
-            // It has stopped answering, and is searched when it is back.
+        let files = match unfinished_files(archive, &disk, &ledgers, is_own) {
+            // The disk has stopped answering, and is searched when it is back.
             Err(_) if !disk.is_in_use() => continue,
             files => files?,
         };
@@ -103,9 +103,9 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
             // Files that stay in place are searched for again at the next start.
             if found.is_none()
                 && disk_calls::exists(&file)
-                && let Some((_, left, _)) = layout::parse_segment_path(disk.dir(), &file)
+                && let Some((_, unrecovered, _)) = layout::parse_segment_path(disk.dir(), &file)
             {
-                ledgers.retain(|ledger| *ledger != left);
+                ledgers.retain(|ledger| *ledger != unrecovered);
             }
             recovered.extend(found);
         }
@@ -115,15 +115,17 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
     Ok(PreviousRunLeftovers { files: recovered, ledgers })
 }
 
+/// Returns the files on a disk that may be recovered: those in `open/` unless `is_own` rejects their ledger, and those of `ledgers`
+/// that are at their final path without an entry. Copies of segments that have moved to another disk are deleted on the way.
 fn unfinished_files(
     archive: &Archive,
     disk: &Disk,
     ledgers: &[LedgerId],
-    own: &dyn Fn(&LedgerId) -> bool,
+    is_own: &dyn Fn(&LedgerId) -> bool,
 ) -> Result<Vec<PathBuf>> {
     let mut files = layout::list_files(&disk.dir().join("open"))?;
     let named = |file: &PathBuf| layout::parse_open_segment_path(disk.dir(), file);
-    files.retain(|file| named(file).is_none_or(|(ledger, _)| own(&ledger)));
+    files.retain(|file| named(file).is_none_or(|(ledger, _)| is_own(&ledger)));
     files.retain(|file| !delete_open_if_moved(archive, disk, file));
     for ledger in ledgers {
         // While the index is incomplete, the hub may have the entries of a site's files.
@@ -134,8 +136,8 @@ fn unfinished_files(
     Ok(files)
 }
 
-/// Files that were renamed to their final path just before the index was written. They are the newest ones
-/// of their ledger, so only its last folder on the disk is searched, unless the index has lost entries.
+/// Returns the files of a ledger that were renamed to their final path, but whose entries were never written. They are the newest
+/// ones of their ledger, so only its last folder on the disk is searched, unless the index has lost entries.
 pub(super) fn files_without_entry(archive: &Archive, disk: &Disk, ledger: &LedgerId) -> Result<Vec<PathBuf>> {
     let Some(record) = archive.ledger(ledger) else { return Ok(Vec::new()) };
     let media = layout::ledger_media_dir(disk.dir(), &record.site()?, ledger);
@@ -169,9 +171,10 @@ pub(super) fn files_without_entry(archive: &Archive, disk: &Disk, ledger: &Ledge
     Ok(found)
 }
 
-/// A single bad file must not prevent the recovery of others, or recording. If it can't be read, or has no
-/// complete fragment, it is moved to `discarded/`, for a person to look at. If that fails, it stays in
-/// place.
+/// Recovers a file, and only logs a failure: a single bad file must not prevent the recovery of others, or recording.
+///
+/// A file that can't be read, or has no complete fragment, is moved to `discarded/` for a person to look at. It stays in place if
+/// that fails, or if the error may pass.
 pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<RecoveredFile> {
     match salvage(file) {
         Ok(Some(found)) => return Some(found),
@@ -198,6 +201,7 @@ pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<RecoveredFi
     None
 }
 
+/// Cuts a file after its last complete fragment, and rebuilds its entry. Returns `None` if it has no such fragment.
 pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
     let io = |what| move |source| ArchiveError::Io { what, path: file.to_owned(), source };
     let bytes = retry_transient(|| while_disk_answers(file, |file| fs::read(file)))
@@ -219,7 +223,7 @@ pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
     }))
 }
 
-/// Files that the index doesn't know.
+/// Returns the files under `media/` that the index doesn't know, which are all but `known`.
 pub(super) fn orphan_files(dir: &Path, known: &BTreeSet<PathBuf>) -> Result<Vec<PathBuf>> {
     let files = layout::list_files(&dir.join("media"))?;
     Ok(files.into_iter().filter(|file| !known.contains(file)).collect())

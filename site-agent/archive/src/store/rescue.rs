@@ -7,6 +7,7 @@
 use std::path::PathBuf;
 
 use media::proof::original_segment_name;
+use service::disk_calls;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{Fragment, Salvage, Segment};
@@ -17,7 +18,6 @@ use super::import::link_or_copy;
 use super::recover::{RecoveredFile, salvage_or_discard};
 use super::{ArchiveError, ArchiveReader, Result, StoredEntry, VaultArchive, layout, random_origin_id};
 use crate::compare::{FileCheckResult, check};
-use service::disk_calls;
 
 impl ArchiveReader {
     /// A site's files, folder by folder. The newest come first, since they show why the site is gone.

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use media::read::{Header, fragment_info};
+use service::disk_calls::{self, DiskFile};
 use wire::proto::FragmentBox;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 use super::{Result, layout};
 use crate::footage_files::EncryptedSegment;
-use service::disk_calls::{self, DiskFile};
 
 /// Enough for the header and the metadata of the first fragment, which are a few kB.
 const BEGINNING_BYTES: u64 = 64 << 10;

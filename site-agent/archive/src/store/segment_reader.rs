@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use service::disk_calls::DiskFile;
 use wire::entry::part_lengths;
 use wire::session::site::recovered_from;
 use wire::{LedgerId, SegmentNumber, proto};
@@ -12,7 +13,6 @@ use wire::{LedgerId, SegmentNumber, proto};
 use super::records::{InStore, LedgerRecord};
 use super::{ArchiveError, ArchiveReader, Result, SegmentEntry, in_ranges};
 use crate::footage_files::{EncryptedSegment, FootageKeys};
-use service::disk_calls::DiskFile;
 
 /// The segment can be read completely even if it is deleted meanwhile.
 pub struct SegmentReader {

@@ -13,6 +13,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 use std::thread::JoinHandle;
 
+use service::disk_calls::timeout_error;
 use service::failpoint;
 use tokio::sync::{mpsc, oneshot};
 use wire::commit::{COMMIT_ORDER, CommitStep};
@@ -26,7 +27,6 @@ use super::disks::Disk;
 use super::place_files::Placement;
 use super::staging::isolate;
 use super::{ArchiveError, Inner, Result, full_disk};
-use service::disk_calls::timeout_error;
 
 use disk_workers::{DiskWorkers, Finished, Task};
 use inbox::{Inbox, block_unless};
@@ -39,14 +39,13 @@ const _: () = assert!(matches!(
 ));
 
 /// The highest number of changes that the writer hasn't seen yet. Further callers have to wait.
-const QUEUE: usize = 1024;
+const QUEUE_MAX: usize = 1024;
 /// The highest number of changes that wait for a disk, or for a change that does.
 const LINEUP_MAX: u64 = 16_384;
 /// The highest number of changes synced together.
-const GROUP: usize = 256;
+const GROUP_MAX: usize = 256;
 
-/// Handle of the writer thread. When the last user drops it, it waits for the thread to end, so that the
-/// archive can be opened again.
+/// The handle of the writer thread. Dropping it waits for the thread to end, so that the archive can be opened again.
 pub(super) struct Writer {
     jobs: Option<mpsc::Sender<Job>>,
     thread: Option<JoinHandle<()>>,
@@ -57,13 +56,15 @@ impl Writer {
         self.jobs.as_ref().ok_or(ArchiveError::Closed)
     }
 
+    /// Sends a change to the thread, and waits until it is durable or refused.
     pub(super) async fn submit(&self, change: VaultChange) -> Result<ChangeOutcome> {
         let (reply, done) = oneshot::channel();
         self.jobs()?.send(Job { change, reply }).await.map_err(|_| ArchiveError::Closed)?;
         done.await.map_err(|_| ArchiveError::Closed)?
     }
 
-    /// Blocks until the change has its result, or the first disk stalls. It then stays in line, unless the queue is full.
+    /// Sends a change, and blocks until it has its result or the first disk stalls. After a stall the change stays in line and this
+    /// returns `Ok`, unless the queue was full: then the change isn't sent, and this fails.
     pub(super) fn submit_unless_stalled(&self, change: VaultChange, first: &Disk) -> Result<()> {
         let (reply, done) = oneshot::channel();
         let is_stalled = || first.is_stalled();
@@ -75,7 +76,7 @@ impl Writer {
             .map_or(Ok(()), |done| done.map_err(|_| ArchiveError::Closed)?.map(drop))
     }
 
-    /// Blocks until each change has its result.
+    /// Sends all the changes, so that they can share a commit, and then blocks until each has its result.
     pub(super) fn submit_all(
         &self,
         changes: impl IntoIterator<Item: Into<VaultChange>>,
@@ -98,18 +99,19 @@ impl Drop for Writer {
     }
 }
 
+/// Starts the writer thread of an archive.
 pub(super) fn start(inner: Arc<Inner>) -> Result<Writer> {
     let dir = inner.dir.clone();
-    let (jobs, mut waiting) = mpsc::channel::<Job>(QUEUE);
+    let (jobs, mut queue) = mpsc::channel::<Job>(QUEUE_MAX);
     let machine = wire::clock::SimulatedMachine::of_this_thread();
     let run = move || {
         wire::clock::SimulatedMachine::enter(machine);
         let _guard = PoisonOnPanic(inner.clone());
         let inbox = Arc::new(Inbox::new());
         let disks = DiskWorkers::new(inner.clone(), inbox.clone());
-        Running {
+        WriterThread {
             inner: &inner,
-            waiting: &mut waiting,
+            queue: &mut queue,
             is_closed: false,
             lineup: Lineup::new(),
             disks,
@@ -122,8 +124,8 @@ pub(super) fn start(inner: Arc<Inner>) -> Result<Writer> {
     Ok(Writer { jobs: Some(jobs), thread: Some(thread) })
 }
 
-/// A thread that panics isn't restarted. The archive then rejects all changes, so that the daemon becomes
-/// unhealthy and ends ([`crate::disk_recovery`]).
+/// Poisons the archive if the writer thread panics, since that thread isn't restarted. The archive then rejects all changes, so that
+/// the daemon becomes unhealthy and ends ([`crate::disk_recovery`]).
 struct PoisonOnPanic(Arc<Inner>);
 
 impl Drop for PoisonOnPanic {
@@ -134,35 +136,40 @@ impl Drop for PoisonOnPanic {
     }
 }
 
-struct Running<'a> {
+/// The state of the writer thread.
+struct WriterThread<'a> {
     inner: &'a Inner,
-    waiting: &'a mut mpsc::Receiver<Job>,
-    /// No more changes will arrive.
+    /// The changes that callers have sent, and that aren't in the lineup yet.
+    queue: &'a mut mpsc::Receiver<Job>,
+    /// Whether the handle was dropped, so that no more changes will arrive.
     is_closed: bool,
     lineup: Lineup<Pending>,
     disks: DiskWorkers<(Turn, Job)>,
+    /// Receives the files that the disks have placed or failed to place. A new change in the queue wakes it, too.
     inbox: Arc<Inbox<Finished<(Turn, Job)>>>,
 }
 
+/// A change in the lineup.
 struct Pending {
     job: Job,
-    /// Set once its file is in place.
+    /// The placement of the change's file, once that file is at its final path.
     placed: Option<Placement>,
 }
 
-impl Running<'_> {
+impl WriterThread<'_> {
     fn run(mut self) {
         let mut backfill = Backfill::new(self.inner);
         while !self.is_closed || self.lineup.count() > 0 {
-            let backfills = backfill.step(self.inner, self.waiting);
+            let is_backfilling = backfill.step(self.inner, self.queue);
             let is_busy = self.round();
             let is_done = self.is_closed && self.lineup.count() == 0;
-            if !(backfills || is_busy || is_done) {
+            if !(is_backfilling || is_busy || is_done) {
                 self.inbox.wait();
             }
         }
     }
 
+    /// Takes in placed files and new changes, gives the disks the files that may be placed, and commits one group of changes.
     /// Returns false if nothing more can be done until the inbox is woken.
     fn round(&mut self) -> bool {
         for (Task { placement, waiting: (turn, job) }, done) in self.inbox.take() {
@@ -174,7 +181,7 @@ impl Running<'_> {
         let received = self.receive();
         self.inner.lined_up.store(self.lineup.count(), Ordering::Relaxed);
         let unplaced = self.lineup.take_unplaced();
-        let group = self.lineup.take_group(GROUP);
+        let group = self.lineup.take_group(GROUP_MAX);
         if unplaced.is_empty() && group.is_empty() {
             return received > 0;
         }
@@ -189,16 +196,18 @@ impl Running<'_> {
             }
         }
         if !group.is_empty() {
-            commit(&admission, group, self.waiting);
+            commit(&admission, group, self.queue);
         }
         true
     }
 
+    /// Moves changes from the queue to the lineup without waiting, and returns their number. If the queue runs empty, the next
+    /// change wakes the inbox.
     fn receive(&mut self) -> usize {
         let waker = Waker::from(self.inbox.clone());
         let mut received = 0;
-        while received < GROUP && self.lineup.count() < LINEUP_MAX {
-            let Poll::Ready(job) = self.waiting.poll_recv(&mut Context::from_waker(&waker)) else { break };
+        while received < GROUP_MAX && self.lineup.count() < LINEUP_MAX {
+            let Poll::Ready(job) = self.queue.poll_recv(&mut Context::from_waker(&waker)) else { break };
             let Some(job) = job else {
                 self.is_closed = true;
                 break;
@@ -209,18 +218,21 @@ impl Running<'_> {
         received
     }
 
+    /// Answers a change whose file can't be placed with the error, and lets the changes behind it go ahead.
     fn refuse_file(&mut self, turn: Turn, job: Job, error: ArchiveError) {
         self.lineup.leave(turn);
         let _ = job.reply.send(Err(error)); // the caller may be gone
     }
 }
 
-/// Which changes the index can take. It is checked beforehand, because a write that finds no space blocks everybody until
-/// there is some.
+/// Says which changes the index has room for. That is checked beforehand, because a write that finds no space blocks everybody
+/// until there is some.
 struct Admission<'a> {
     inner: &'a Inner,
-    index: bool,
-    freeing: bool,
+    /// Whether there is room for any change.
+    admits_all: bool,
+    /// Whether there is room for the changes that allow or record deletions.
+    admits_freeing: bool,
 }
 
 impl<'a> Admission<'a> {
@@ -228,14 +240,17 @@ impl<'a> Admission<'a> {
         // The disk of a poisoned archive isn't touched any more.
         let admits =
             |purpose| inner.poison.get().is_none() && inner.disks.first().disk_space().admits(0, purpose);
-        let index = admits(SpaceReservation::Index);
-        Self { inner, index, freeing: index || admits(SpaceReservation::Freeing) }
+        let admits_all = admits(SpaceReservation::Index);
+        Self { inner, admits_all, admits_freeing: admits_all || admits(SpaceReservation::Freeing) }
     }
 
     fn check(&self, job: &Job) -> Result<()> {
         check_poison(self.inner)?;
-        let has_room =
-            if job.change.purpose() == SpaceReservation::Freeing { self.freeing } else { self.index };
+        let has_room = if job.change.purpose() == SpaceReservation::Freeing {
+            self.admits_freeing
+        } else {
+            self.admits_all
+        };
         if has_room { Ok(()) } else { Err(ArchiveError::Full(self.inner.dir.clone())) }
     }
 }
@@ -244,12 +259,15 @@ fn check_poison(inner: &Inner) -> Result<()> {
     inner.poison.get().map_or(Ok(()), |why| Err(ArchiveError::Poisoned(why.clone())))
 }
 
-fn commit(admission: &Admission<'_>, pending: Vec<Pending>, waiting: &mut mpsc::Receiver<Job>) {
+/// Writes a group of changes to the index together, tells listeners, and answers each caller. A change that is refused doesn't
+/// affect the others. If the write fails, the archive is poisoned and all of them fail.
+fn commit(admission: &Admission<'_>, pending: Vec<Pending>, queue: &mut mpsc::Receiver<Job>) {
     let inner = admission.inner;
-    let (mut group, mut accepted) = (ChangeGroup::new(inner), Vec::new());
+    let mut group = ChangeGroup::new(inner);
+    let mut accepted = Vec::new();
     for Pending { job, placed } in pending {
         let disk = match placed {
-            // It was admitted before its file was moved. Its caller couldn't try again now.
+            // The change was admitted before its file was moved. It isn't refused for room now, since its caller couldn't try again.
             Some(placement) => placement.check_disk(inner).map(|()| placement.disk().number()),
             None => admission.check(&job).map(|()| FIRST),
         };
@@ -258,7 +276,7 @@ fn commit(admission: &Admission<'_>, pending: Vec<Pending>, waiting: &mut mpsc::
             Err(error) => drop(job.reply.send(Err(error))),
         }
     }
-    if let Err(error) = check_poison(inner).and_then(|()| group.write_index(waiting)) {
+    if let Err(error) = check_poison(inner).and_then(|()| group.write_index(queue)) {
         inner.poison(&error.to_string());
         for (reply, _) in accepted {
             let _ = reply.send(Err(ArchiveError::Poisoned(inner.poison.get().cloned().unwrap_or_default())));
@@ -273,7 +291,9 @@ fn commit(admission: &Admission<'_>, pending: Vec<Pending>, waiting: &mut mpsc::
 }
 
 impl ChangeGroup<'_> {
-    fn write_index(&mut self, waiting: &mut mpsc::Receiver<Job>) -> Result<()> {
+    /// Makes the accepted changes durable, and then updates what the archive keeps in memory about its ledgers. Their events stay in
+    /// the group, for the caller to announce.
+    fn write_index(&mut self, queue: &mut mpsc::Receiver<Job>) -> Result<()> {
         failpoint::reached("commit/folders-synced");
         self.index_events();
         let Staged { changed, removed, mut batch, events, typed_events, .. } =
@@ -284,7 +304,7 @@ impl ChangeGroup<'_> {
         for ledger in &removed {
             batch.remove_ledger(ledger);
         }
-        full_disk::write_rows(self.inner, &batch, waiting)?;
+        full_disk::write_rows(self.inner, &batch, queue)?;
         failpoint::reached("commit/indexed");
         let mut ledgers = self.inner.ledgers.write();
         let mut by_site = self.inner.ledgers_by_site.lock();
@@ -306,7 +326,8 @@ impl ChangeGroup<'_> {
                 changes.remove(&ledger);
             }
         }
-        (self.accepted.events, self.accepted.typed_events) = (events, typed_events);
+        self.accepted.events = events;
+        self.accepted.typed_events = typed_events;
         Ok(())
     }
 }

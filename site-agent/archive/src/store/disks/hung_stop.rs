@@ -6,10 +6,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use service::disk_calls::Wait;
 use service::workers::Workers;
 
 use crate::store::{ArchiveError, ArchiveReader, Result};
-use service::disk_calls::Wait;
 
 /// How long a stop waits for a disk that answers nothing. The service manager kills the daemon after 30 s.
 const PATIENCE: Duration = Duration::from_secs(20);

@@ -10,11 +10,11 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use service::disk_calls::{DiskFile, NO_ANSWER, Wait, on_disk};
 use service::state_file::{StateFile, VersionedState};
 
 use super::Pin;
 use crate::store::disks::probe::PROBE;
-use service::disk_calls::{DiskFile, NO_ANSWER, Wait, on_disk};
 
 /// The name of the file in the disk's folder.
 pub const FILE: &str = "holdfast-disk.json";

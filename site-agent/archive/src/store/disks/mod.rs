@@ -31,13 +31,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
+use service::disk_calls::{self, DiskCalls, DiskFile, NO_ANSWER, Wait};
 use wire::{LedgerId, SegmentNumber};
 
 use super::disk_space::{DiskSpace, SpaceReservation};
 use super::error::means_no_space;
 use super::index::Index;
 use super::{ArchiveError, Result, layout};
-use service::disk_calls::{self, DiskCalls, DiskFile, NO_ANSWER, Wait};
 
 pub use super::disk_number::{DiskNumber, FIRST};
 pub use hung_stop::stop_despite_hung_disk;
@@ -186,7 +186,7 @@ impl Disk {
         self.unanswered_for() >= STALLED_AFTER
     }
 
-    /// Was it left because it doesn't answer?
+    /// Was it suspended because it doesn't answer?
     fn is_silent(&self) -> bool {
         self.calls.as_ref().is_some_and(|calls| calls.is_suspended())
     }

@@ -6,13 +6,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use prost::Message;
+use service::disk_calls::{self, NO_ANSWER};
 
 use super::identity::{self, FolderIdentity, Identity, new_id};
 use super::probe::{probe, why_not_writable};
 use super::{Disk, DiskConfig, DiskNumber, Disks, FIRST};
 use crate::store::index::Index;
 use crate::store::{ArchiveError, DiskSpace, Result, SpaceReservation, layout};
-use service::disk_calls::{self, NO_ANSWER};
 
 /// A disk in the index.
 #[derive(Clone, Debug)]

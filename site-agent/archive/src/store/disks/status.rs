@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use api::status::Disk as DiskStatus;
 use parking_lot::Mutex;
+use service::disk_calls::{NO_ANSWER, Wait, is_timeout};
 use service::metrics::Encoder;
 
 use super::Disk;
 use crate::store::ballast::Ballast;
 use crate::store::file_system::FileSystem;
 use crate::store::{ArchiveReader, LedgerRecord};
-use service::disk_calls::{NO_ANSWER, Wait, is_timeout};
 
 /// A disk that stays in use, as the first one always does, is reported once a call has waited for this long.
 const HANGS_AFTER: Duration = Duration::from_secs(10);

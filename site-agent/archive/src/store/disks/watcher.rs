@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use service::disk_calls::Wait;
 use service::workers::{Thread, Worker, Workers};
 use wire::backoff::Backoff;
 use wire::{LedgerId, SiteId};
 
 use super::{Disk, DiskNumber, Disks, FIRST};
 use crate::store::{Archive, ArchiveError, ArchiveEvent, Result, SpaceReservation};
-use service::disk_calls::Wait;
 
 /// How often to check.
 const EVERY: Duration = Duration::from_secs(2);

@@ -20,7 +20,7 @@ use crate::store::typed_events::new_record;
 use crate::store::{ArchiveError, ArchiveEvent, Result};
 
 impl ChangeGroup<'_> {
-    /// `disk` has the file of the change at its final path, if there is a file.
+    /// Stages what a change does to the index. If the change has a file, that is already at its final path on `disk`.
     pub(in crate::store) fn apply(&mut self, change: VaultChange, disk: DiskNumber) -> Result<()> {
         match change {
             VaultChange::Common(change) => self.apply_common(change, disk),
@@ -31,7 +31,8 @@ impl ChangeGroup<'_> {
                     return Ok(());
                 }
                 let mut record = self.begin(&by.site, &ledger, opened);
-                (record.standby, record.host) = (true, by.host_name().to_owned());
+                record.standby = true;
+                record.host = by.host_name().to_owned();
                 self.save(ledger, record)
             }
             VaultChange::OpenCopy { ledger, about } => self.open_copy(ledger, &about),
@@ -129,7 +130,7 @@ impl ChangeGroup<'_> {
             ArchiveChange::MarkForPruning { ledger, at } => self.mark_for_pruning(ledger, at),
             ArchiveChange::Prune { ledger, prunable } => self.prune(ledger, prunable),
             ArchiveChange::Unwanted { ledger, seqs } => self.mark_unwanted(ledger, &seqs),
-            ArchiveChange::Bytes { ledger, seq, .. } => self.take_bytes(ledger, seq, disk),
+            ArchiveChange::Bytes { ledger, seq, .. } => self.store_footage(ledger, seq, disk),
             ArchiveChange::Free { ledger, at, of, seqs, cause } => {
                 self.free(Freed { ledger, at, of, seqs, cause })
             }
@@ -172,6 +173,7 @@ impl ChangeGroup<'_> {
         }
     }
 
+    /// Signs an entry and appends it to a ledger that is written here. `disk` is the disk with its file, if it has one.
     pub(in crate::store) fn append(
         &mut self,
         ledger: LedgerId,
@@ -196,7 +198,8 @@ impl ChangeGroup<'_> {
         self.announce(ArchiveEvent::Appended { ledger, seq, head, segment })
     }
 
-    /// `receipts` are believed: none, or one for each entry.
+    /// Stores entries that a peer has sent, from `first` on. Those that are here already must match, unless they are pruned.
+    /// `receipts` is empty or has one for each entry, and they are believed.
     pub(in crate::store) fn store_received(
         &mut self,
         site: &SiteId,
@@ -214,17 +217,18 @@ impl ChangeGroup<'_> {
             return Err(ArchiveError::OutOfOrder { ledger, first, next: record.next() });
         }
         for (at, entry) in entries.iter().enumerate() {
-            let (seq, theirs) = (Seq(first.0 + at as u64), receipts.get(at).cloned());
+            let seq = Seq(first.0 + at as u64);
+            let their_receipt = receipts.get(at).cloned();
             if seq < record.next() {
                 if !record.is_pruned(seq) {
                     self.check_matches_stored(&ledger, seq, entry)?;
-                    self.adopt_receipt((&ledger, seq), entry, theirs)?;
+                    self.adopt_receipt((&ledger, seq), entry, their_receipt)?;
                 }
                 continue;
             }
             let place = EntryPlace { site, ledger: &ledger, seq, head_before: record.head() };
             self.add(site, &ledger, &mut record, entry)?;
-            self.countersign(place, &mut record, entry, theirs)?;
+            self.countersign(place, &mut record, entry, their_receipt)?;
             if entry.segment().is_none() {
                 record.mark_present(seq);
             }
@@ -241,17 +245,18 @@ impl ChangeGroup<'_> {
         Ok(())
     }
 
-    fn take_bytes(&mut self, ledger: LedgerId, seq: Seq, disk: DiskNumber) -> Result<()> {
+    /// Records that the file of a known entry is now on `disk`. If the entry has expired, the file is marked for deletion instead.
+    fn store_footage(&mut self, ledger: LedgerId, seq: Seq, disk: DiskNumber) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         let segment = self.segment_for_footage(&ledger, &record, seq, disk)?;
         let number = SegmentNumber(segment.number);
-        let before = self.inner.index.disk_of(&ledger, number)?;
-        if disk != before {
+        let former_disk = self.inner.index.disk_of(&ledger, number)?;
+        if disk != former_disk {
             self.batch.put_segment_disk((&ledger, number), seq, disk);
-            // Only if there may be a file: most footage that arrives was never here.
-            let lost = self.inner.disks.is_written_off(before);
-            if !lost && (before != FIRST || record.damaged().contains(seq.0)) {
-                self.batch.put_outdated(before, (&ledger, number));
+            // The former disk is only cleaned up if it may have a file: most footage that arrives was never here.
+            let lost = self.inner.disks.is_written_off(former_disk);
+            if !lost && (former_disk != FIRST || record.damaged().contains(seq.0)) {
+                self.batch.put_outdated(former_disk, (&ledger, number));
             }
         }
         if record.expired().contains(seq.0) {
@@ -270,7 +275,8 @@ impl ChangeGroup<'_> {
         self.save(ledger, record)
     }
 
-    /// Makes every check of a change before its file is moved, since that could replace another.
+    /// Returns where the file of a change has to be moved, or `None` if there is nothing to move. It makes every check of the change
+    /// beforehand, since the move could replace another file.
     pub(super) fn plan_placement(&self, change: &VaultChange) -> Result<Option<Placement>> {
         let VaultChange::Common(change) = change else { return Ok(None) };
         match change {
@@ -281,13 +287,14 @@ impl ChangeGroup<'_> {
                 Ok(number.map(|number| Placement::new(self.inner, file, &site, ledger, number)))
             }
             ArchiveChange::Bytes { ledger, seq, file } => {
-                let (record, disk) = (self.require_record(ledger)?, self.inner.disks.of_path(file).number());
+                let record = self.require_record(ledger)?;
+                let disk = self.inner.disks.of_path(file).number();
                 let segment = self.segment_for_footage(ledger, &record, *seq, disk)?;
                 let number = SegmentNumber(segment.number);
                 let mut placement = Placement::new(self.inner, file, &record.site()?, ledger, number);
                 let was_here = record.present().contains(seq.0) || record.damaged().contains(seq.0);
                 placement.replaces_only = (!was_here).then_some(segment);
-                // With an object store, it is uploaded next.
+                // With an object store, the file is uploaded next, so it stays in the page cache.
                 placement.leaves_cache = !self.inner.store.rules_apply();
                 Ok(Some(placement))
             }
@@ -295,6 +302,7 @@ impl ChangeGroup<'_> {
         }
     }
 
+    /// Returns the ledger's record if this entry may be appended to it.
     fn check_append(&self, ledger: &LedgerId, entry: &Entry) -> Result<LedgerRecord> {
         let record = self.require_record(ledger)?;
         if record.ended {
@@ -306,7 +314,7 @@ impl ChangeGroup<'_> {
         Ok(record)
     }
 
-    /// Fails unless the footage of this entry may be stored on that disk.
+    /// Returns the segment that an entry describes. It fails unless the footage of that segment may be stored on `disk`.
     fn segment_for_footage(
         &self,
         ledger: &LedgerId,
@@ -341,7 +349,8 @@ impl ChangeGroup<'_> {
         if let Some(segment) = entry.segment() {
             self.numbers.insert((ledger.clone(), SegmentNumber(segment.number)));
         }
-        let (seq, head) = (record.next(), record.head().after(entry.bytes()));
+        let seq = record.next();
+        let head = record.head().after(entry.bytes());
         self.batch.put_entry(site, ledger, seq, head, entry);
         if let Some(extent) = record.extents.add(seq, entry) {
             self.batch.put_extent(site, ledger, &extent);

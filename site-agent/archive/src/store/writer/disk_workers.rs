@@ -23,21 +23,23 @@ pub(super) struct Task<T> {
     pub(super) waiting: T,
 }
 
-/// `Ok`: the file and its name are durable.
+/// A task with its result. `Ok` means that the file and its name are durable.
 pub(super) type Finished<T> = (Task<T>, Result<()>);
 
-/// When dropped, it waits for its threads.
+/// The threads of all disks. Dropping this waits for them to end.
 pub(super) struct DiskWorkers<T> {
     inner: Arc<Inner>,
     finished: Arc<Inbox<Finished<T>>>,
-    disks: BTreeMap<DiskNumber, Crew<T>>,
+    disks: BTreeMap<DiskNumber, ThreadPool<T>>,
 }
 
-struct Crew<T> {
+/// The threads of one disk.
+struct ThreadPool<T> {
     shared: Arc<Shared<T>>,
     threads: Vec<JoinHandle<()>>,
 }
 
+/// What the threads of one disk share with the writer.
 struct Shared<T> {
     state: Mutex<State<T>>,
     changed: Condvar,
@@ -45,7 +47,9 @@ struct Shared<T> {
 
 struct State<T> {
     steps: Steps<Task<T>>,
+    /// The number of threads that wait for a step.
     idle: usize,
+    /// Whether the threads end as soon as they find no step.
     is_closed: bool,
 }
 
@@ -54,32 +58,34 @@ impl<T: Send + 'static> DiskWorkers<T> {
         Self { inner, finished, disks: BTreeMap::new() }
     }
 
-    /// Never waits for a disk. The task comes back through the inbox.
+    /// Gives a file to the threads of its disk, and never waits for that disk. The task comes back through the inbox.
     pub(super) fn place(&mut self, task: Task<T>) {
-        let crew = self.disks.entry(task.placement.disk().number()).or_insert_with(|| {
+        let pool = self.disks.entry(task.placement.disk().number()).or_insert_with(|| {
             let state = Mutex::new(State { steps: Steps::new(), idle: 0, is_closed: false });
-            Crew { shared: Arc::new(Shared { state, changed: Condvar::new() }), threads: Vec::new() }
+            ThreadPool { shared: Arc::new(Shared { state, changed: Condvar::new() }), threads: Vec::new() }
         });
-        let mut state = crew.shared.state.lock();
-        if state.idle <= state.steps.files.len() && crew.threads.len() < THREADS_MAX {
-            let (shared, inner, finished) = (crew.shared.clone(), self.inner.clone(), self.finished.clone());
+        let mut state = pool.shared.state.lock();
+        if state.idle <= state.steps.files.len() && pool.threads.len() < THREADS_MAX {
+            let shared = pool.shared.clone();
+            let inner = self.inner.clone();
+            let finished = self.finished.clone();
             let run = move || shared.work(&inner, &finished);
             match std::thread::Builder::new().name("archive-disk".into()).spawn(run) {
-                Ok(thread) => crew.threads.push(thread),
-                Err(source) if crew.threads.is_empty() => {
+                Ok(thread) => pool.threads.push(thread),
+                Err(source) if pool.threads.is_empty() => {
                     let path = task.placement.disk().dir().to_owned();
                     let error = ArchiveError::Io { what: "start a thread for disk", path, source };
                     return self.finished.deliver([(task, Err(error))]);
                 }
-                Err(_) => {} // the others do its work
+                Err(_) => {} // the disk's other threads do the work
             }
         }
         state.steps.files.push_back(task);
-        crew.shared.changed.notify_one();
+        pool.shared.changed.notify_one();
     }
 }
 
-impl<T> Drop for Crew<T> {
+impl<T> Drop for ThreadPool<T> {
     fn drop(&mut self) {
         self.shared.state.lock().is_closed = true;
         self.shared.changed.notify_all();
@@ -90,6 +96,7 @@ impl<T> Drop for Crew<T> {
 }
 
 impl<T> Shared<T> {
+    /// Runs one thread of a disk until the pool is closed. The lock is released during each step.
     fn work(&self, inner: &Inner, finished: &Inbox<Finished<T>>) {
         let mut state = self.state.lock();
         loop {
@@ -121,11 +128,14 @@ impl<T> Shared<T> {
 
 /// What is left to do on a disk. Pure.
 ///
-/// A folder has one sync at a time, which counts for the files that were there when it began. Those that arrive meanwhile
-/// share the next.
+/// A folder has one sync at a time, which counts for the files that were there when it began. Files that arrive meanwhile
+/// share the next sync.
 struct Steps<F> {
+    /// The files that have yet to be moved.
     files: VecDeque<F>,
+    /// The files that were moved and wait for a sync of their folder to begin, by folder.
     unsynced: BTreeMap<PathBuf, Vec<F>>,
+    /// The folders that are being synced.
     syncing: BTreeSet<PathBuf>,
 }
 
@@ -140,6 +150,7 @@ impl<F> Steps<F> {
         Self { files: VecDeque::new(), unsynced: BTreeMap::new(), syncing: BTreeSet::new() }
     }
 
+    /// Takes the next step. A folder that can be synced comes before the next file.
     fn take(&mut self) -> Option<Step<F>> {
         let Some(folder) = self.unsynced.keys().find(|folder| !self.syncing.contains(*folder)).cloned()
         else {

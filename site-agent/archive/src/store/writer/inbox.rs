@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-const LOOK: Duration = Duration::from_millis(250);
+/// How often [`block_unless`] asks whether to give up.
+const GIVE_UP_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// A list of items for which one thread waits. It is also a waker, so a channel or a future that is polled with it ends that wait.
 pub(super) struct Inbox<T> {
     state: Mutex<State<T>>,
     changed: Condvar,
@@ -31,6 +33,7 @@ impl<T> Inbox<T> {
         self.changed.notify_one();
     }
 
+    /// Takes all items without waiting, and forgets earlier wake-ups.
     pub(super) fn take(&self) -> Vec<T> {
         let mut state = self.state.lock();
         state.is_woken = false;
@@ -49,9 +52,10 @@ impl<T> Wake for Inbox<T> {
     }
 }
 
-/// `None` if `gives_up` holds before the future is ready.
+/// Blocks until the future is ready, and returns its output. Returns `None` if `gives_up` returns true before that.
 pub(super) fn block_unless<T>(gives_up: impl Fn() -> bool, future: impl Future<Output = T>) -> Option<T> {
-    let (inbox, mut future) = (Arc::new(Inbox::<()>::new()), pin!(future));
+    let inbox = Arc::new(Inbox::<()>::new());
+    let mut future = pin!(future);
     let waker = Waker::from(inbox.clone());
     loop {
         inbox.take();
@@ -59,7 +63,11 @@ pub(super) fn block_unless<T>(gives_up: impl Fn() -> bool, future: impl Future<O
             Poll::Ready(output) => return Some(output),
             Poll::Pending if gives_up() => return None,
             Poll::Pending => {
-                _ = inbox.changed.wait_while_for(&mut inbox.state.lock(), |state| !state.is_woken, LOOK)
+                _ = inbox.changed.wait_while_for(
+                    &mut inbox.state.lock(),
+                    |state| !state.is_woken,
+                    GIVE_UP_POLL_INTERVAL,
+                )
             }
         }
     }

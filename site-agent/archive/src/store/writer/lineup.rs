@@ -1,7 +1,7 @@
 //! Decides when a change may go ahead while the files of others are being placed. Pure.
 //!
 //! The changes of a ledger keep their order. The one exception is footage for a known entry: neither other footage nor
-//! [`Access::Beside`] waits for it. So from the check of a file to its commit, nothing can happen to its ledger that would
+//! [`Access::IndexOnly`] waits for it. So from the check of a file to its commit, nothing can happen to its ledger that would
 //! have the file refused, replaced or deleted.
 
 use std::collections::BTreeMap;
@@ -10,26 +10,28 @@ use wire::{LedgerId, Seq};
 
 use crate::store::change::{ArchiveChange, VaultChange};
 
+/// How a change uses its ledgers, which decides for which earlier changes of those ledgers it waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Access {
-    Alone,
-    /// Brings the file of this entry.
+    /// The change waits for all earlier ones, and all later ones wait for it.
+    Exclusive,
+    /// The change brings the file of this entry. It doesn't wait for the files of other entries.
     Footage(Seq),
-    /// Touches no file, and removes no entry.
-    Beside,
+    /// The change touches no file and removes no entry, so it doesn't wait for [`Self::Footage`].
+    IndexOnly,
 }
 
 impl Access {
     fn waits_for(self, earlier: Self) -> bool {
         match (self, earlier) {
             (Self::Footage(own), Self::Footage(other)) => own == other,
-            (Self::Beside, Self::Footage(_)) => false,
+            (Self::IndexOnly, Self::Footage(_)) => false,
             _ => true,
         }
     }
 }
 
-/// What a change needs.
+/// What a change needs before it can be committed: access to its ledgers, and perhaps the placement of a file.
 pub(super) struct Claim {
     ledgers: Vec<LedgerId>,
     access: Access,
@@ -45,18 +47,18 @@ impl Claim {
             | Change::OpenCopy { ledger, .. }
             | Change::AtOtherNode { ledger, .. }
             | Change::ReceivedEarlier { ledger, .. }
-            | Change::Entries { ledger, .. } => (vec![ledger.clone()], Access::Beside),
+            | Change::Entries { ledger, .. } => (vec![ledger.clone()], Access::IndexOnly),
             Change::Returned { ledger, .. } | Change::Evict { ledger, .. } => {
-                (vec![ledger.clone()], Access::Alone)
+                (vec![ledger.clone()], Access::Exclusive)
             }
             Change::Stored { update, .. } => {
-                (LedgerId::from_proto(update.ledger.as_ref()).into_iter().collect(), Access::Alone)
+                (LedgerId::from_proto(update.ledger.as_ref()).into_iter().collect(), Access::Exclusive)
             }
             Change::BeginStore
             | Change::Applied { .. }
             | Change::Replaced { .. }
             | Change::Listed { .. }
-            | Change::Summarised { .. } => (Vec::new(), Access::Beside),
+            | Change::Summarised { .. } => (Vec::new(), Access::IndexOnly),
         };
         Self { ledgers, access, has_file_to_place: false }
     }
@@ -68,7 +70,7 @@ impl Claim {
             Change::Open { ledger, .. }
             | Change::OpenSalvage { ledger, .. }
             | Change::Receipts { ledger, .. }
-            | Change::Acked { ledger, .. } => (vec![ledger.clone()], Access::Beside),
+            | Change::Acked { ledger, .. } => (vec![ledger.clone()], Access::IndexOnly),
             Change::OpenStandby { ledger, .. }
             | Change::End { ledger }
             | Change::RemoveEmpty { ledger }
@@ -81,15 +83,15 @@ impl Claim {
             | Change::Damaged { ledger, .. }
             | Change::ReplaceTooLong { ledger, .. }
             | Change::Away { ledger, .. }
-            | Change::Back { ledger, .. } => (vec![ledger.clone()], Access::Alone),
+            | Change::Back { ledger, .. } => (vec![ledger.clone()], Access::Exclusive),
             Change::Free { ledger, of, .. } | Change::GiveUp { ledger, of, .. } => {
-                (vec![ledger.clone(), of.clone()], Access::Alone)
+                (vec![ledger.clone(), of.clone()], Access::Exclusive)
             }
             Change::Scrubbed { .. } | Change::Deleted { .. } | Change::ExpireEvents(_) => {
-                (Vec::new(), Access::Beside)
+                (Vec::new(), Access::IndexOnly)
             }
             #[cfg(test)]
-            Change::Test(_) => (Vec::new(), Access::Beside),
+            Change::Test(_) => (Vec::new(), Access::IndexOnly),
         };
         let has_file_to_place = matches!(change, Change::Bytes { .. } | Change::Append { file: Some(_), .. });
         Self { ledgers, access, has_file_to_place }
@@ -102,11 +104,15 @@ pub(super) struct Turn {
     claim: Claim,
 }
 
+/// The changes that the writer has received, and has neither taken for a commit nor refused.
 pub(super) struct Lineup<T> {
-    /// Without those whose files are being placed.
+    /// The changes by the numbers of their turns, except those whose files are being placed.
     waiting: BTreeMap<u64, (Turn, T)>,
+    /// The access that changes need to each ledger, by the numbers of their turns. A claim stays while its file is being placed.
     claims: BTreeMap<LedgerId, BTreeMap<u64, Access>>,
+    /// How many changes have ever entered, which is also the number of the next turn.
     entered: u64,
+    /// How many changes have ever left.
     left: u64,
 }
 
@@ -115,11 +121,12 @@ impl<T> Lineup<T> {
         Self { waiting: BTreeMap::new(), claims: BTreeMap::new(), entered: 0, left: 0 }
     }
 
-    /// Includes those whose files are being placed.
+    /// Returns the number of changes, including those whose files are being placed.
     pub(super) fn count(&self) -> u64 {
         self.entered - self.left
     }
 
+    /// Adds a change behind all others.
     pub(super) fn enter(&mut self, claim: Claim, change: T) {
         let number = self.entered;
         self.entered += 1;
@@ -129,18 +136,19 @@ impl<T> Lineup<T> {
         self.waiting.insert(number, (Turn { number, claim }, change));
     }
 
-    /// The changes whose files may be placed now. Every group that was taken must have been committed.
+    /// Takes the changes whose files may be placed now. Every group that was taken before must have been committed.
     pub(super) fn take_unplaced(&mut self) -> Vec<(Turn, T)> {
         let numbers = self.numbers_where(|claim| claim.has_file_to_place);
         numbers.into_iter().filter_map(|number| self.take_if_free(number)).collect()
     }
 
-    /// The change's file is in place.
+    /// Puts a change back at its place in the order, once its file is placed or it turns out to need no placement.
     pub(super) fn resume(&mut self, mut turn: Turn, change: T) {
         turn.claim.has_file_to_place = false;
         self.waiting.insert(turn.number, (turn, change));
     }
 
+    /// Ends a change's turn, so that later changes no longer wait for it.
     pub(super) fn leave(&mut self, turn: Turn) {
         self.left += 1;
         for ledger in turn.claim.ledgers {
@@ -152,7 +160,7 @@ impl<T> Lineup<T> {
         }
     }
 
-    /// The changes that may be committed now, in their order.
+    /// Takes at most `most` changes that may be committed now, in their order, and ends their turns.
     pub(super) fn take_group(&mut self, most: usize) -> Vec<T> {
         let mut group = Vec::new();
         for number in self.numbers_where(|claim| !claim.has_file_to_place) {
@@ -170,6 +178,7 @@ impl<T> Lineup<T> {
         self.waiting.values().filter(|(turn, _)| wanted(&turn.claim)).map(|(turn, _)| turn.number).collect()
     }
 
+    /// Takes a change unless it has to wait for an earlier change of one of its ledgers.
     fn take_if_free(&mut self, number: u64) -> Option<(Turn, T)> {
         let claim = &self.waiting.get(&number)?.0.claim;
         let claims = claim.ledgers.iter().filter_map(|ledger| self.claims.get(ledger));
