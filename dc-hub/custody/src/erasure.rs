@@ -8,7 +8,7 @@ use cluster::NodeContext;
 use cluster::sites::SiteRegistry;
 use control_log::ControlLog;
 use retention::plan::CameraKey;
-use retention::{Daily, DeletionRulesLookup};
+use retention::{DailySchedule, DeletionRulesLookup};
 use service::workers::Worker;
 use vault::Vault;
 use vault::journal::{JournalCompactor, JournaledSegment};
@@ -33,7 +33,7 @@ type Idle = BTreeMap<(LedgerId, SegmentNumber), (usize, Instant)>;
 
 pub(crate) fn start(node: &NodeContext, sites: Arc<SiteRegistry>, rules: Arc<DeletionRulesLookup>) {
     let NodeContext { log, vault, workers, .. } = node;
-    let daily = Daily::open(vault.archive().dir().join(COMPACTED), wire::clock::wall());
+    let daily = DailySchedule::open(vault.archive().dir().join(COMPACTED), wire::clock::wall());
     workers.keep_running("compaction of the control log", (log.clone(), daily), |(log, daily), worker| {
         Box::pin(compact_log(log, daily, worker))
     });
@@ -83,7 +83,7 @@ impl Erasure {
     }
 }
 
-async fn compact_log(log: &ControlLog, daily: &mut Daily, worker: &Worker) {
+async fn compact_log(log: &ControlLog, daily: &mut DailySchedule, worker: &Worker) {
     loop {
         worker.rest(EVERY).await;
         let now = wire::clock::wall();

@@ -4,25 +4,25 @@
 use std::time::Duration;
 
 use api::fetches::Amount;
+use archive::{ArchiveReader, LedgerRecord, Result, StoredEntry};
+use timeline::coverage::Losses;
 use wire::proto::Tombstone;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginKind, RangeSet, Seq, SiteId, StreamId, TimeRange};
 
-use archive::{ArchiveReader, LedgerRecord, Result, StoredEntry};
-use timeline::coverage::Losses;
-
 /// How far a site's clock may be ahead of ours, with a margin.
 const AHEAD: Duration = Duration::from_secs(12 * 3600);
-/// Pruned amounts may be a site's claim. Up to this, those of all streams can be added.
+/// The limit on a stream's pruned amounts, which may be a site's claim. It keeps the sum of all streams from overflowing.
 const CLAIMED_MAX: u64 = 1 << 50;
 
+/// How much of a stream's footage in a range is where. A segment that is in both places counts for both.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Availability {
-    /// In the vault, or on another machine of the hub.
+    /// The footage in the vault, or on another machine of the hub.
     pub at_hub: Amount,
-    /// At the site, according to its entries.
+    /// The footage at the site, according to its entries.
     pub at_site: Amount,
-    /// Recorded, but deleted or lost in both places. An estimate where the entries are pruned.
+    /// The footage that was recorded, but is deleted or lost in both places. It is an estimate where the entries are pruned.
     pub gone: Amount,
 }
 
@@ -48,24 +48,34 @@ pub fn availability(
     }
     archive.query_in_chunks((site, stream), range, |piece| {
         note_freed(archive, &piece, &mut freed);
-        let is_copy = |one: &&StoredEntry| one.ledger.origin.kind() == OriginKind::Partner && !one.present;
-        let others = piece.iter().filter(|one| !is_copy(one));
-        others.clone().for_each(|one| take(archive, one, &freed, losses, &mut found));
+        let is_copy =
+            |stored: &&StoredEntry| stored.ledger.origin.kind() == OriginKind::Partner && !stored.present;
+        let others = piece.iter().filter(|stored| !is_copy(stored));
+        others.clone().for_each(|stored| count_segment(archive, stored, &freed, losses, &mut found));
         // A partner's copy only counts where nothing else is to be had.
-        let is_lost =
-            |one: &StoredEntry| one.gone || (!one.present && losses.runs.contains(&one.ledger.origin));
-        let covered: RangeSet =
-            others.filter(|one| one.entry.segment().is_some() && !is_lost(one)).map(micros).collect();
-        let needed =
-            piece.iter().filter(is_copy).filter(|one| !one.gone && !covered.contains_all(micros(one)));
-        needed.filter_map(|one| one.entry.segment()).for_each(|segment| found.at_site += segment.bytes);
+        let is_lost = |stored: &StoredEntry| {
+            stored.gone || (!stored.present && losses.runs.contains(&stored.ledger.origin))
+        };
+        let covered: RangeSet = others
+            .filter(|stored| stored.entry.segment().is_some() && !is_lost(stored))
+            .map(micros)
+            .collect();
+        let needed = piece
+            .iter()
+            .filter(is_copy)
+            .filter(|stored| !stored.gone && !covered.contains_all(micros(stored)));
+        needed.filter_map(|stored| stored.entry.segment()).for_each(|segment| found.at_site += segment.bytes);
     })?;
     for misdated in archive.doubted_footage((site, stream)) {
-        let Some(stored) = misdated.stored_within(range) else { continue };
-        let is_new =
-            |one: &&StoredEntry| misdated.contains(one.ledger.origin, one.seq) && !one.time().overlaps(range);
-        archive.query_in_chunks((site, stream), stored, |piece| {
-            piece.iter().filter(is_new).for_each(|one| take(archive, one, &freed, losses, &mut found));
+        let Some(stored_range) = misdated.stored_within(range) else { continue };
+        let is_new = |stored: &&StoredEntry| {
+            misdated.contains(stored.ledger.origin, stored.seq) && !stored.time().overlaps(range)
+        };
+        archive.query_in_chunks((site, stream), stored_range, |piece| {
+            piece
+                .iter()
+                .filter(is_new)
+                .for_each(|stored| count_segment(archive, stored, &freed, losses, &mut found));
         })?;
     }
     Ok(found)
@@ -73,8 +83,8 @@ pub fn availability(
 
 /// Where a segment is, according to the entries.
 #[derive(Clone, Copy, Debug)]
-pub struct Whereabouts {
-    /// In the vault, or on another machine of the hub.
+pub struct SegmentLocation {
+    /// Whether the segment is in the vault, or on another machine of the hub.
     pub at_hub: bool,
     pub at_site: bool,
 }
@@ -85,33 +95,34 @@ pub fn locate_segments(
     stream: (&SiteId, &StreamId),
     range: TimeRange,
     losses: &Losses,
-    mut visit: impl FnMut(&StoredEntry, std::ops::Range<u64>, Whereabouts),
+    mut visit: impl FnMut(&StoredEntry, std::ops::Range<u64>, SegmentLocation),
 ) -> Result<()> {
     let range = TimeRange::new(range.start, range.end.min(wire::clock::wall() + AHEAD));
     let mut freed = freed_and_pruned(archive, stream, range)?;
     archive.query_in_chunks(stream, range, |piece| {
         note_freed(archive, &piece, &mut freed);
-        for one in piece.iter().filter(|one| one.entry.segment().is_some()) {
-            if let Some(found) = whereabouts(archive, one, &freed, losses) {
-                visit(one, micros(one), found);
+        for stored in piece.iter().filter(|stored| stored.entry.segment().is_some()) {
+            if let Some(found) = locate(archive, stored, &freed, losses) {
+                visit(stored, micros(stored), found);
             }
         }
     })
 }
 
-fn micros(one: &StoredEntry) -> std::ops::Range<u64> {
-    one.start.0.max(0).unsigned_abs()..one.end.0.max(0).unsigned_abs()
+fn micros(stored: &StoredEntry) -> std::ops::Range<u64> {
+    stored.start.0.max(0).unsigned_abs()..stored.end.0.max(0).unsigned_abs()
 }
 
-fn take(
+/// Adds an entry to the amounts in `found`, if it is a segment.
+fn count_segment(
     archive: &ArchiveReader,
-    one: &StoredEntry,
+    stored: &StoredEntry,
     freed: &Freed,
     losses: &Losses,
     found: &mut Availability,
 ) {
-    let Some(segment) = one.entry.segment() else { return };
-    let Some(Whereabouts { at_hub, at_site }) = whereabouts(archive, one, freed, losses) else { return };
+    let Some(segment) = stored.entry.segment() else { return };
+    let Some(SegmentLocation { at_hub, at_site }) = locate(archive, stored, freed, losses) else { return };
     if at_hub {
         found.at_hub += segment.bytes;
     }
@@ -123,24 +134,25 @@ fn take(
     }
 }
 
-fn whereabouts(
+/// Returns where a segment is, or `None` if its ledger is unknown.
+fn locate(
     archive: &ArchiveReader,
-    one: &StoredEntry,
+    stored: &StoredEntry,
     freed: &Freed,
     losses: &Losses,
-) -> Option<Whereabouts> {
-    let record = archive.ledger(&one.ledger)?;
-    let is_freed = freed.iter().any(|(of, seqs)| *of == one.ledger && seqs.contains(one.seq.0));
-    let is_lost = losses.runs.contains(&one.ledger.origin);
-    let to_come = !is_gone(&record, one.seq);
-    let at_site = record.is_recorded_by_site() && !is_freed && !is_lost && (one.present || to_come);
+) -> Option<SegmentLocation> {
+    let record = archive.ledger(&stored.ledger)?;
+    let is_freed = freed.iter().any(|(of, seqs)| *of == stored.ledger && seqs.contains(stored.seq.0));
+    let is_lost = losses.runs.contains(&stored.ledger.origin);
+    let to_come = !is_gone(&record, stored.seq);
+    let at_site = record.is_recorded_by_site() && !is_freed && !is_lost && (stored.present || to_come);
     // Footage recorded by another hub machine counts as being at the hub.
     let at_hub =
-        one.present || (!record.host.is_empty() && to_come) || record.elsewhere().contains(one.seq.0);
-    Some(Whereabouts { at_hub, at_site })
+        stored.present || (!record.host.is_empty() && to_come) || record.elsewhere().contains(stored.seq.0);
+    Some(SegmentLocation { at_hub, at_site })
 }
 
-/// Neither here nor expected to arrive.
+/// Returns whether the footage of an entry is neither here nor expected to arrive.
 fn is_gone(record: &LedgerRecord, seq: Seq) -> bool {
     record.gone().contains(seq.0)
 }
@@ -149,7 +161,7 @@ fn is_gone(record: &LedgerRecord, seq: Seq) -> bool {
 /// as ranges.
 type Freed = Vec<(LedgerId, RangeSet)>;
 
-/// What the site has deleted according to entries that are pruned.
+/// Returns what the site has deleted according to tombstones that are pruned.
 fn freed_and_pruned(
     archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
@@ -159,13 +171,15 @@ fn freed_and_pruned(
     Ok(pruned.iter().filter_map(|(writer, gone)| freed_at_site(archive, writer, gone)).collect())
 }
 
+/// Adds to `freed` what the site has deleted according to the tombstones among `entries`.
 fn note_freed(archive: &ArchiveReader, entries: &[StoredEntry], freed: &mut Freed) {
-    freed.extend(entries.iter().filter_map(|one| match one.entry.kind()? {
-        Kind::Tombstone(gone) => freed_at_site(archive, &one.ledger, gone),
+    freed.extend(entries.iter().filter_map(|stored| match stored.entry.kind()? {
+        Kind::Tombstone(gone) => freed_at_site(archive, &stored.ledger, gone),
         _ => None,
     }));
 }
 
+/// Returns the ledger and the entries that a tombstone is about, if the site's own recorder wrote it in the ledger `writer`.
 fn freed_at_site(
     archive: &ArchiveReader,
     writer: &LedgerId,

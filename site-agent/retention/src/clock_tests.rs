@@ -2,16 +2,16 @@
 
 use std::ops::Range;
 
+use archive::fixtures::{append, ledger, open_ledger, record, segment, site};
+use archive::{Archive, ClockConfirmation, OpenSegment, TrueTime};
+use timeline::coverage::Losses;
 use wire::proto::entry::Kind;
 use wire::proto::{self, ClockSetting};
 use wire::{SegmentNumber, TimeRange, UnixMicros};
 
 use super::plan::{DeletionRules, Hold, RetentionPolicy};
-use super::tests::{RUN, for_room, keeper, now};
+use super::tests::{RUN, for_room, new_worker, now};
 use super::{RetentionWorker, availability};
-use archive::fixtures::{append, ledger, open_ledger, record, segment, site};
-use archive::{Archive, ClockConfirmation, OpenSegment, TrueTime};
-use timeline::coverage::Losses;
 
 const S: i64 = 1_000_000;
 const AGE: i64 = 1000;
@@ -59,7 +59,7 @@ fn worker(archive: &Archive, held: Option<Range<i64>>) -> RetentionWorker {
     };
     let age_max = Some(std::time::Duration::from_secs(AGE.unsigned_abs()));
     let policy = RetentionPolicy { age_max, bytes_max: None };
-    keeper(
+    new_worker(
         archive,
         DeletionRules { policy, holds: Vec::from_iter(held.map(hold)), ..DeletionRules::default() },
     )
@@ -133,7 +133,7 @@ fn footage_that_is_dated_in_the_future_stays_and_lets_what_follows_it_expire() {
 fn a_full_disk_deletes_footage_whose_age_is_not_known() {
     with_archive(|archive| {
         record_unchecked(archive, 1, BOOT, 0..4);
-        assert_eq!(keeper(archive, for_room(1, 0)).step(&now(50), &[(0, 0)].into()).unwrap(), 1);
+        assert_eq!(new_worker(archive, for_room(1, 0)).step(&now(50), &[(0, 0)].into()).unwrap(), 1);
     });
 }
 

@@ -1,17 +1,17 @@
 //! Handles files that were deleted so that the archive could be opened at all. The same rules apply as for
 //! all others, but the deletion is recorded afterwards.
 
+use archive::segment_files::SegmentFile;
+use archive::{ArchiveChange, EmergencyDeletion, Result};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{OriginKind, RangeSet, TimeRange, UnixMicros, proto};
 
 use super::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use super::{Holds, RetentionWorker};
-use archive::segment_files::SegmentFile;
-use archive::{ArchiveChange, EmergencyDeletion, Result};
 
-/// May a file be deleted because the disk is too full to open the index? The clock isn't used here: no hold
-/// has expired, and nothing is too old.
+/// Returns whether a file may be deleted because the disk is too full to open the index. The clock isn't used here: no hold has
+/// expired, and nothing is too old.
 pub fn allows_emergency_deletion(
     rules: &DeletionRules,
     holds: &Holds,
@@ -32,16 +32,17 @@ pub fn allows_emergency_deletion(
 
 impl RetentionWorker {
     /// Records the files that were deleted to open the archive. If this fails, the next step tries again.
-    pub(crate) fn enter_freed_to_open(&mut self, at: UnixMicros) -> Result<()> {
-        while let Some(one) = self.emergency_deletions.last() {
-            let change = self.gone_to_open(one, at)?;
+    pub(crate) fn record_emergency_deletions(&mut self, at: UnixMicros) -> Result<()> {
+        while let Some(deleted) = self.emergency_deletions.last() {
+            let change = self.emergency_tombstone(deleted, at)?;
             self.archive.submit_blocking(change)?;
             self.emergency_deletions.pop();
         }
         Ok(())
     }
 
-    fn gone_to_open(&self, deleted: &EmergencyDeletion, at: UnixMicros) -> Result<ArchiveChange> {
+    /// Returns the change that records an emergency deletion. If the file has no entry, its tombstone has only its time.
+    fn emergency_tombstone(&self, deleted: &EmergencyDeletion, at: UnixMicros) -> Result<ArchiveChange> {
         let file = &deleted.file;
         let safe = deleted.is_spare() || !self.rules.acked_by_hub;
         let cause = if safe { GapCause::Expired } else { GapCause::LostBeforeReplication };

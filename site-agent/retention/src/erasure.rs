@@ -5,21 +5,21 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use archive::{Archive, IndexSlice, Result, layout};
 use service::workers::{Worker, Workers};
 use wire::UnixMicros;
 
-use super::daily::Daily;
+use super::daily::DailySchedule;
 use super::{RetentionSettings, hidden_events, leftovers};
-use archive::{Archive, IndexSlice, Result, layout};
 
 const EVERY: Duration = Duration::from_secs(10);
-/// Looking at damaged files takes one part in so many of the time, at most.
-const SHARE: u32 = 50;
-/// When the index was last compacted.
+/// After a check of the damaged files, the next waits until this many times its duration has passed.
+const PAUSE_FACTOR: u32 = 50;
+/// The name of the file in the archive that says when the index was last compacted.
 const COMPACTED: &str = "index-compacted";
 /// Compaction waits for the end of a round of pruning, but not for more steps than this.
 const POSTPONED_MAX: u32 = 360;
-/// No transfer of one segment takes as long.
+/// How long a file may stay in `incoming/`. No transfer of one segment takes as long.
 const INCOMING_FOR: Duration = Duration::from_secs(24 * 3600);
 
 /// Starts the worker. From now on, searches also leave out expired events that retention hasn't removed yet.
@@ -45,16 +45,21 @@ async fn keep_erasing(mut erasure: Erasure, worker: &Worker) {
     }
 }
 
+/// The state of the worker, which deletes abandoned transfers and expired leftovers, and compacts the index daily.
 pub(crate) struct Erasure {
     archive: Archive,
     settings: RetentionSettings,
+    /// The damaged files aren't checked again before this time.
     resting_until: Instant,
     /// Since when each file in `incoming/` has been there.
     incoming: BTreeMap<PathBuf, Instant>,
-    compacted: Daily,
-    /// The count of deleted rows at the last step, and when the last compaction began. The last run may have left some.
+    compacted: DailySchedule,
+    /// The archive's count of deleted rows at the last step. If it has changed since, pruning is under way.
     deleted_rows: u64,
+    /// The count of deleted rows when the last compaction began. It is `None` after a failure, and at first, since the last run may
+    /// have left deleted rows.
     compacted_rows: Option<u64>,
+    /// For how many steps the compaction has waited for pruning.
     postponed: u32,
     /// What is left of the compaction that is under way.
     slices: Vec<IndexSlice>,
@@ -67,7 +72,7 @@ impl Erasure {
             settings,
             resting_until: wire::clock::now(),
             incoming: BTreeMap::new(),
-            compacted: Daily::open(archive.dir().join(COMPACTED), wire::clock::wall()),
+            compacted: DailySchedule::open(archive.dir().join(COMPACTED), wire::clock::wall()),
             deleted_rows: 0,
             compacted_rows: None,
             postponed: 0,
@@ -80,7 +85,7 @@ impl Erasure {
         let mut deleted = self.delete_abandoned_transfers(began);
         if let Some(now) = wire::clock::trusted().filter(|_| began >= self.resting_until) {
             deleted = deleted.and(leftovers::delete_expired(&self.archive, &self.settings, now));
-            self.resting_until = began + began.elapsed() * SHARE;
+            self.resting_until = began + began.elapsed() * PAUSE_FACTOR;
         }
         match self.compact(wire::clock::wall()) {
             Ok(_) => worker.set_running(),
@@ -92,7 +97,8 @@ impl Erasure {
         }
     }
 
-    /// They are copies of what the sender has, so no hold is about them.
+    /// Deletes the files that have been in `incoming/` for [`INCOMING_FOR`]. They are copies of what the sender has, so no hold
+    /// applies to them.
     pub(crate) fn delete_abandoned_transfers(&mut self, now: Instant) -> Result<()> {
         let mut present = BTreeMap::new();
         for disk in self.archive.disks().in_use() {
@@ -109,13 +115,14 @@ impl Erasure {
         Ok(())
     }
 
-    /// One step of the daily compaction. Returns whether more is to come.
+    /// Runs one step of the daily compaction. Returns whether more is to come.
     pub(crate) fn compact(&mut self, now: UnixMicros) -> Result<bool> {
         let rows = self.archive.deleted_entry_rows();
         let is_pruning = std::mem::replace(&mut self.deleted_rows, rows) != rows;
         if let Some(slice) = self.slices.pop() {
             if let Err(error) = self.archive.compact(&slice) {
-                (self.slices, self.compacted_rows) = (Vec::new(), None);
+                self.slices = Vec::new();
+                self.compacted_rows = None;
                 return Err(error);
             }
             if self.slices.is_empty() {
@@ -132,7 +139,8 @@ impl Erasure {
             return Ok(true);
         }
         self.slices = self.archive.begin_compaction()?;
-        (self.compacted_rows, self.postponed) = (Some(rows), 0);
+        self.compacted_rows = Some(rows);
+        self.postponed = 0;
         Ok(true)
     }
 }

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, iter};
 
+use archive::fixtures::{append_event, event, ledger, open_ledger, record, site};
+use archive::{Archive, ArchiveChange, EventSearch, MarkSearch, layout};
+use timeline::others::{EventQuery, OtherArchives};
 use wire::clock::TrustedTime;
 use wire::proto::GapCause;
 use wire::{RangeSet, SegmentNumber, Seq, TimeRange, UnixMicros};
@@ -12,13 +15,9 @@ use wire::{RangeSet, SegmentNumber, Seq, TimeRange, UnixMicros};
 use super::erasure::Erasure;
 use super::plan::{DeletionRules, Hold, RetentionPolicy};
 use super::{
-    Daily, Holds, OwedLedgers, PruningRules, RetentionSettings, TombstoneDestination, delete_due,
+    DailySchedule, Holds, OwedLedgers, PruningRules, RetentionSettings, TombstoneDestination, delete_due,
     hidden_events, leftovers, prune,
 };
-use archive::fixtures::{append_event, event, ledger, open_ledger, record, site};
-use archive::{Archive, ArchiveChange, layout};
-use archive::{EventSearch, MarkSearch};
-use timeline::others::{EventQuery, OtherArchives};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -256,7 +255,7 @@ fn the_texts_of_pruned_events_leave_the_files_of_the_index_within_a_day() {
 #[test]
 fn a_wrong_clock_never_postpones_a_daily_chore() {
     let (dir, today) = (tempfile::tempdir().unwrap(), at(0) + YEAR * 50);
-    let open = |now| Daily::open(dir.path().join("chore"), now);
+    let open = |now| DailySchedule::open(dir.path().join("chore"), now);
     assert!(!open(today).is_due(today + DAY / 2) && open(today + DAY).is_due(today + DAY));
     for wrong in [today + YEAR, today - YEAR] {
         open(wrong).done(wrong);

@@ -1,16 +1,14 @@
 //! Typed events follow their footage.
 
+use archive::fixtures::{append_event, event, ledger, open_ledger, record, segment, site};
+use archive::{EventSearch, MarkSearch, VaultArchive, VaultChange, read_counts};
+use timeline::others::{EventQuery, OtherArchives};
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{Seq, TimeRange, proto};
 
 use super::plan::RetentionPolicy;
 use super::*;
-use archive::fixtures::{append_event, event, ledger, open_ledger, record, segment, site};
-use archive::read_counts;
-use archive::{EventSearch, MarkSearch};
-use archive::{VaultArchive, VaultChange};
-use timeline::others::{EventQuery, OtherArchives};
 
 fn at(seconds: i64) -> UnixMicros {
     UnixMicros(seconds * 1_000_000)

@@ -12,24 +12,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Instant;
 
+use archive::extent::{Extent, ExtentKind};
+use archive::{Archive, ArchiveChange, IndexedCamera, LedgerRecord, Result};
 use wire::clock::TrustedTime;
 use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, Seq, TimeRange, UnixMicros};
 
 use super::Now;
 use super::plan::{CameraKey, DeletionRules};
-use archive::extent::{Extent, ExtentKind};
-use archive::{Archive, ArchiveChange, IndexedCamera, LedgerRecord, Result};
 
 const CAMERAS_PER_STEP: usize = 64;
-/// Of a camera, in one commit.
+/// The most hours of one camera whose events are removed in one commit.
 const HOURS_PER_STEP: usize = 8;
-/// Looking in vain takes one part in so many of the time, at most.
-const SHARE: u32 = 50;
+/// After a step that removes nothing, the next waits until this many times its duration has passed.
+const PAUSE_FACTOR: u32 = 50;
 
+/// The inputs for finding which times of a camera have expired.
 pub(crate) struct ExpiryContext<'a> {
     pub(crate) archive: &'a Archive,
-    /// With the holds.
+    /// The rules for deletion, including the current holds.
     pub(crate) rules: &'a DeletionRules,
     pub(crate) now: Now,
     pub(crate) is_vault: bool,
@@ -38,20 +39,23 @@ pub(crate) struct ExpiryContext<'a> {
 /// Whose deletion of footage makes a time count as expired.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DeletedWhere {
+    /// Only deletions by this archive's retention count.
     Here,
-    /// Here, or at the other side if no footage of it is here.
+    /// Deletions at the other side count too, if no footage of that time is here.
     Anywhere,
 }
 
-/// Goes round the cameras.
+/// The progress of a round through all cameras, which removes their expired events.
 #[derive(Default)]
 pub(crate) struct EventSweep {
+    /// The cameras that this round has yet to finish.
     left: Vec<IndexedCamera>,
     resting_until: Option<Instant>,
 }
 
 impl EventSweep {
-    /// Returns the number of hours in which it has removed events.
+    /// Removes the expired events of the next cameras. Returns the number of hours from which it has removed events, or 0 at the
+    /// end of a round.
     pub(crate) fn step(&mut self, context: &ExpiryContext<'_>) -> Result<usize> {
         let began = wire::clock::now();
         if self.resting_until.is_some_and(|until| began < until) {
@@ -74,13 +78,14 @@ impl EventSweep {
                 note_swept();
             }
         }
-        self.resting_until = (hours == 0).then(|| began + began.elapsed() * SHARE);
+        self.resting_until = (hours == 0).then(|| began + began.elapsed() * PAUSE_FACTOR);
         // The few events that have just expired are no reason to go round again at once.
         Ok(if self.left.is_empty() { 0 } else { hours })
     }
 }
 
 impl ExpiryContext<'_> {
+    /// Removes a camera's expired events from up to [`HOURS_PER_STEP`] hours, and returns the number of those hours.
     pub(crate) fn expire(&self, camera: &IndexedCamera) -> Result<usize> {
         let Some(begin) = self.archive.events_begin(camera)? else { return Ok(0) };
         let key = CameraKey { site: camera.site.clone(), id: camera.name.clone() };
@@ -91,7 +96,7 @@ impl ExpiryContext<'_> {
         done.into_iter().try_fold(0, |hours, done| done.map(|_| hours + 1))
     }
 
-    /// The times from `begin` on that have expired, and that no hold keeps.
+    /// Returns the times from `begin` on that have expired, and that no hold keeps.
     pub(crate) fn expired(
         &self,
         key: &CameraKey,
@@ -111,7 +116,7 @@ impl ExpiryContext<'_> {
         Ok(expired)
     }
 
-    /// The times from `begin` on whose footage retention has deleted.
+    /// Returns the times from `begin` on whose footage retention has deleted.
     pub(crate) fn without_footage(
         &self,
         camera: &CameraKey,
@@ -128,8 +133,10 @@ impl ExpiryContext<'_> {
         let deletes_here: BTreeMap<_, _> =
             ledgers.into_iter().map(|(id, (_, is_own))| (id, is_own)).collect();
         let streams: BTreeSet<_> = deletes_here.keys().map(|ledger| &ledger.stream).collect();
-        let (mut deleted, mut expired) = (RangeSet::new(), RangeSet::new());
-        let (mut segments, mut ends_of_salvage) = (BTreeMap::<LedgerId, Vec<Extent>>::new(), Vec::new());
+        let mut deleted = RangeSet::new();
+        let mut expired = RangeSet::new();
+        let mut segments = BTreeMap::<LedgerId, Vec<Extent>>::new();
+        let mut ends_of_salvage = Vec::new();
         for stream in streams {
             for (origin, extent) in
                 self.archive.extents((&camera.site, stream), TimeRange::new(begin, UnixMicros::MAX))?
@@ -145,7 +152,9 @@ impl ExpiryContext<'_> {
                         let of = LedgerId::from_proto(gone.ledger.as_ref()).ok();
                         let is_own = |ledger: &LedgerId| deletes_here.get(ledger) == Some(&true);
                         let before = micros_before(extent.end());
-                        match (is_own(&ledger), self.is_vault, of.as_ref().is_some_and(is_own)) {
+                        let is_deleted_here = is_own(&ledger);
+                        let is_own_footage = of.as_ref().is_some_and(is_own);
+                        match (is_deleted_here, self.is_vault, is_own_footage) {
                             (true, true, true) => ends_of_salvage.push(before.end),
                             (true, true, false) | (true, false, true) => expired.insert(before),
                             _ => {}
@@ -156,7 +165,8 @@ impl ExpiryContext<'_> {
             }
         }
         let Some(until) = deleted.iter().last().map(|range| range.end) else { return Ok(expired) };
-        let (mut recorded, mut present) = (RangeSet::new(), RangeSet::new());
+        let mut recorded = RangeSet::new();
+        let mut present = RangeSet::new();
         for (ledger, extents) in &segments {
             let gone = self.archive.ledger(ledger).as_ref().map(gone_everywhere).unwrap_or_default();
             for extent in extents {
@@ -177,20 +187,21 @@ impl ExpiryContext<'_> {
         Ok(expired.difference(&present))
     }
 
+    /// Adds to `present` the times of an extent's segments that aren't `gone`.
     fn add_present(
         &self,
         present: &mut RangeSet,
         (ledger, extent): (&LedgerId, &Extent),
         gone: &RangeSet,
     ) -> Result<()> {
-        let all = extent.first_seq..extent.last_seq.saturating_add(1);
-        for seqs in RangeSet::from(all.clone()).difference(gone).iter() {
-            let start = match seqs.start == all.start {
+        let all_seqs = extent.first_seq..extent.last_seq.saturating_add(1);
+        for seqs in RangeSet::from(all_seqs.clone()).difference(gone).iter() {
+            let start = match seqs.start == all_seqs.start {
                 true => Some(extent.start()),
                 false => self.first_segment(ledger, seqs.clone())?.map(|time| time.start),
             };
             let Some(start) = start else { continue };
-            let end = match seqs.end == all.end {
+            let end = match seqs.end == all_seqs.end {
                 true => Some(extent.end()),
                 false => self.first_segment(ledger, seqs.rev())?.map(|time| time.end),
             };
@@ -199,6 +210,7 @@ impl ExpiryContext<'_> {
         Ok(())
     }
 
+    /// Returns the time of the first of these entries that is a segment.
     fn first_segment(&self, ledger: &LedgerId, seqs: impl Iterator<Item = u64>) -> Result<Option<TimeRange>> {
         for seq in seqs {
             if let Some(segment) =
@@ -219,6 +231,7 @@ fn is_by_retention(cause: GapCause) -> bool {
     matches!(cause, GapCause::Expired | GapCause::LostBeforeReplication)
 }
 
+/// Returns the range in microseconds since 1970, for a [`RangeSet`]. Earlier times count as 0.
 pub(crate) fn micros(time: TimeRange) -> Range<u64> {
     time.start.0.max(0).unsigned_abs()..time.end.0.max(time.start.0).max(0).unsigned_abs()
 }

@@ -3,28 +3,33 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use archive::{Archive, ArchiveReader, DiskNumber, Result};
 use wire::{LedgerId, RangeSet};
 
 use super::plan::{DeletionRules, Segment, UnackedPolicy, Watermarks};
-use archive::{Archive, ArchiveReader, DiskNumber, Result};
 
-/// A backlog fills a small disk in seconds.
+/// How often eviction runs. It is more often than retention, since a backlog fills a small disk in seconds.
 pub(crate) const EVERY: Duration = Duration::from_secs(1);
-/// A cache that has reached its limit shrinks by one part of so many.
+/// A cache that has reached its limit shrinks by at most that limit divided by this.
 const SHRINK_PART: u64 = 10;
-/// The plan is given this plus what a disk can spare, which may be negative, as its free bytes.
+/// The lower watermark that the plan is given. A disk's free bytes are given as this plus what the disk can spare, which may be
+/// negative.
 const AT_MARK: u64 = 1 << 62;
 
+/// The size and the limits of a vault's cache, on all disks together.
 #[derive(Clone, Copy)]
 pub(crate) struct CacheState {
+    /// The bytes of footage that is both on this machine's disks and in the store.
     bytes: u64,
     bytes_max: Option<u64>,
+    /// The free bytes that only standbys may use.
     standby_room: u64,
 }
 
 impl CacheState {
     pub(crate) fn of(archive: &ArchiveReader, free: u64) -> Self {
-        let (bytes, bytes_max) = (archive.store_totals().cached(), archive.cache_limits().bytes_max);
+        let bytes = archive.store_totals().cached();
+        let bytes_max = archive.cache_limits().bytes_max;
         Self { bytes, bytes_max, standby_room: archive.standby_room(free) }
     }
 }
@@ -35,7 +40,8 @@ pub(crate) struct EvictionInputs {
     pub(crate) free: BTreeMap<DiskNumber, u64>,
 }
 
-/// A disk evicts if it is short of room itself, if all disks together are, or if the cache is over its limit.
+/// Returns the rules and free bytes with which the plan evicts. A disk evicts if it is short of room itself, if all disks together
+/// are, or if the cache is over its limit.
 pub(crate) fn inputs(
     marks: Option<Watermarks>,
     free: &BTreeMap<DiskNumber, u64>,
@@ -45,9 +51,11 @@ pub(crate) fn inputs(
     let disks = free.len().max(1) as u64;
     let share =
         |have: u64, need: u64| (AT_MARK.saturating_add(have / disks)).saturating_sub(need.div_ceil(disks));
-    // Sites stop at the standbys' room. As much again is what they can send between two steps.
-    let of_all = share(free.values().sum(), cache.standby_room.saturating_mul(2));
-    let of_all = of_all.min(cache.bytes_max.map_or(u64::MAX, |most| share(most, cache.bytes)));
+    // Sites have to stop when only the standbys' room is free. Eviction begins at twice that, so that they can go on sending
+    // between two steps.
+    let by_free_space = share(free.values().sum(), cache.standby_room.saturating_mul(2));
+    let by_cache_limit = cache.bytes_max.map_or(u64::MAX, |most| share(most, cache.bytes));
+    let by_all_disks = by_free_space.min(by_cache_limit);
     let gap =
         cache.bytes_max.map_or(u64::MAX, |most| most / SHRINK_PART / disks).min(high.saturating_sub(low));
     let marks = Some(Watermarks { low: AT_MARK, high: AT_MARK + gap });
@@ -55,17 +63,18 @@ pub(crate) fn inputs(
         rules: DeletionRules { marks, unacked: UnackedPolicy::Vaulted, ..DeletionRules::default() },
         free: free
             .iter()
-            .map(|(disk, free)| (*disk, of_all.min((AT_MARK + free).saturating_sub(low))))
+            .map(|(disk, free)| (*disk, by_all_disks.min((AT_MARK + free).saturating_sub(low))))
             .collect(),
     }
 }
 
-/// Having nothing to evict is no problem by itself: a small disk is always below its watermarks.
+/// Returns whether the vault has no room left for what sites send. Having nothing to evict is no problem by itself, since a small
+/// disk is always below its watermarks.
 pub(crate) fn has_stopped_sites(archive: &ArchiveReader) -> bool {
     archive.room_for_sites() == 0
 }
 
-/// Returns the number of segments.
+/// Evicts the files of these segments, and returns their number.
 pub(crate) fn evict(archive: &Archive, segments: &[Segment]) -> Result<usize> {
     let mut by_ledger = BTreeMap::<&LedgerId, RangeSet>::new();
     for segment in segments {

@@ -7,24 +7,25 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use archive::{Result, layout};
+use service::disk_calls;
 use wire::{LedgerId, SiteId};
 
 use super::plan::CameraKey;
-use archive::{Result, layout};
-use service::disk_calls;
 
-/// Folders per step, with up to a thousand files each.
+/// How many folders a step counts. Each has up to a thousand files.
 const FOLDERS: usize = 5;
 
+/// The bytes that earlier runs have recorded of each camera, as far as their files have been counted.
 #[derive(Default)]
 pub(crate) struct FileSizes {
-    /// Folders that haven't been counted yet.
+    /// The folders that haven't been counted yet.
     folders: Vec<(CameraKey, PathBuf)>,
     cameras: BTreeMap<CameraKey, u64>,
 }
 
 impl FileSizes {
-    /// Adds the files of an earlier run.
+    /// Adds the folders of an earlier run's ledger to those that have to be counted.
     pub(crate) fn add(&mut self, dir: &Path, site: &SiteId, ledger: &LedgerId) -> Result<()> {
         let media = layout::ledger_media_dir(dir, site, ledger);
         let folders = layout::list_names(&media)?.into_iter();
@@ -44,14 +45,14 @@ impl FileSizes {
         Ok(())
     }
 
-    /// Files of an earlier run were deleted.
+    /// Subtracts files of an earlier run that were deleted.
     pub(crate) fn freed(&mut self, camera: &CameraKey, bytes: u64) {
         if let Some(known) = self.cameras.get_mut(camera) {
             *known = known.saturating_sub(bytes);
         }
     }
 
-    /// The minimum size of what earlier runs have recorded.
+    /// Returns for each camera the minimum size of what is left of earlier runs.
     pub(crate) fn left(&self) -> &BTreeMap<CameraKey, u64> {
         &self.cameras
     }

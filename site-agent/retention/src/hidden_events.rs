@@ -1,20 +1,21 @@
-//! Which events searches leave out although they are still in the index. Nothing is deleted by this, so it also applies while the
+//! Hides expired events from searches while they are still in the index. Nothing is deleted by this, so it also applies while the
 //! holds are unknown. An event stays visible for as long as its footage does.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use archive::extent::ExtentKind;
+use archive::{Archive, ArchiveReader, ExpiredEventTimes, IndexedCamera, Result};
 use wire::{RangeSet, TimeRange, UnixMicros};
 
 use super::events::{DeletedWhere, ExpiryContext, micros};
 use super::plan::{CameraKey, DeletionRules};
 use super::{Now, RetentionSettings, TombstoneDestination};
-use archive::extent::ExtentKind;
-use archive::{Archive, ArchiveReader, ExpiredEventTimes, IndexedCamera, Result};
 
-/// Applies for as long as the result is kept.
+/// Makes the archive's searches leave out expired events, for as long as the caller keeps the result.
 pub(crate) fn hide(archive: &Archive, settings: &RetentionSettings) -> Arc<ExpiredEventTimes> {
-    let (searched, settings) = (archive.clone(), settings.clone());
+    let searched = archive.clone();
+    let settings = settings.clone();
     let expired: Arc<ExpiredEventTimes> = Arc::new(move |cameras| {
         let rules = DeletionRules { holds: settings.holds.now(), ..(settings.rules)() };
         let context = ExpiryContext {
@@ -29,6 +30,8 @@ pub(crate) fn hide(archive: &Archive, settings: &RetentionSettings) -> Arc<Expir
     expired
 }
 
+/// Returns the times whose events are hidden: those that have expired, unless they were recorded and retention hasn't deleted that
+/// footage yet.
 fn hidden(context: &ExpiryContext<'_>, camera: &IndexedCamera) -> Result<RangeSet> {
     let Some(begin) = context.archive.events_begin(camera)? else { return Ok(RangeSet::new()) };
     let camera = CameraKey { site: camera.site.clone(), id: camera.name.clone() };
@@ -37,10 +40,11 @@ fn hidden(context: &ExpiryContext<'_>, camera: &IndexedCamera) -> Result<RangeSe
         return Ok(expired);
     }
     let deleted = context.without_footage(&camera, begin, DeletedWhere::Anywhere)?;
-    Ok(expired.difference(&recorded(context.archive, &camera, begin)?.difference(&deleted)))
+    let with_footage = recorded(context.archive, &camera, begin)?.difference(&deleted);
+    Ok(expired.difference(&with_footage))
 }
 
-/// The times from `begin` on that any stream of the camera has recorded, whether or not the footage is left.
+/// Returns the times from `begin` on that any stream of the camera has recorded, whether or not the footage is left.
 pub(crate) fn recorded(archive: &ArchiveReader, camera: &CameraKey, begin: UnixMicros) -> Result<RangeSet> {
     let streams = archive.map_site_ledgers(&camera.site, |ledger, _| {
         (ledger.stream.camera() == camera.id).then(|| ledger.stream.clone())

@@ -7,15 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use archive::{ArchiveReader, Result};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::plan::{CameraKey, Hold};
-use archive::{ArchiveReader, Result};
 
+/// The holds that retention respects in one archive, shared between retention and whoever learns of holds.
 #[derive(Debug, Default)]
 pub struct Holds(RwLock<HoldsState>);
 
+/// The content of [`Holds`], which doesn't change while a step has it locked.
 #[derive(Debug, Default)]
 pub(crate) struct HoldsState {
     pub(crate) holds: Vec<Hold>,
@@ -26,6 +28,7 @@ pub(crate) struct HoldsState {
 }
 
 impl HoldsState {
+    /// Replaces all holds except those on the sites in `partners`.
     fn replace(&mut self, holds: Vec<Hold>, unknown: Option<String>) {
         self.holds.retain(|hold| self.partners.contains(&hold.site));
         self.holds.extend(holds);
@@ -34,31 +37,33 @@ impl HoldsState {
 }
 
 impl Holds {
-    /// The holds aren't known yet: nothing is deleted until [`Holds::set`].
+    /// Returns holds that aren't known yet, so that nothing is deleted until [`Holds::set`].
     pub fn unknown(why: &str) -> Self {
         Self(RwLock::new(HoldsState { unknown: Some(why.to_owned()), ..HoldsState::default() }))
     }
 
-    /// All holds, including expired ones.
+    /// Returns all holds, including expired ones.
     pub fn now(&self) -> Vec<Hold> {
         self.lock_for_step().holds.clone()
     }
 
+    /// Returns whether deletion is suspended, because the holds are unknown or for another reason.
     pub fn is_unknown(&self) -> bool {
         self.lock_for_step().unknown.is_some()
     }
 
-    /// Why nothing may be deleted, if so.
+    /// Returns why nothing may be deleted, or `None` if deletion isn't suspended.
     pub fn suspension_reason(&self) -> Option<String> {
         self.lock_for_step().unknown.clone()
     }
 
-    /// Replaces the holds. Blocks until the current step of retention has ended.
+    /// Replaces the holds, and ends a suspension. Blocks until the current step of retention has ended.
     pub fn set(&self, holds: Vec<Hold>) {
         self.0.write().replace(holds, None);
     }
 
-    /// Replaces the holds on a site of which this machine is the partner. [`Holds::set`] leaves them alone. Blocks as well.
+    /// Replaces the holds on a site of which this machine is the partner. [`Holds::set`] leaves them alone. Blocks until the
+    /// current step of retention has ended.
     pub(crate) fn set_for_copy(&self, site: &SiteId, holds: Vec<Hold>) {
         let mut state = self.0.write();
         state.partners.insert(site.clone());
@@ -66,12 +71,12 @@ impl Holds {
         state.holds.extend(holds);
     }
 
-    /// Replaces the holds, but nothing is deleted until [`Holds::set`]. Blocks as well.
+    /// Replaces the holds, and suspends deletion until [`Holds::set`]. Blocks until the current step of retention has ended.
     pub fn set_suspended(&self, holds: Vec<Hold>, why: String) {
         self.0.write().replace(holds, Some(why));
     }
 
-    /// Nothing is deleted from now on, until [`Holds::set`]. Blocks as well.
+    /// Suspends deletion until [`Holds::set`]. Blocks until the current step of retention has ended.
     pub fn suspend(&self, why: String) {
         self.0.write().unknown = Some(why);
     }
@@ -84,12 +89,13 @@ impl Holds {
 
 /// How far entries may be ahead of our clock, with a margin.
 const AHEAD: Duration = Duration::from_secs(12 * 3600);
-/// How long to wait before measuring again: at least this, and at least 20 times what the last measurement
-/// took, so that it uses at most a twentieth of the disk's time.
-const AGAIN: Duration = Duration::from_secs(30);
-const SHARE: u32 = 20;
+/// The shortest pause between two measurements.
+const PAUSE_MIN: Duration = Duration::from_secs(30);
+/// The pause is also at least this many times as long as the last measurement, so that measuring uses at most a twentieth of the
+/// disk's time.
+const PAUSE_FACTOR: u32 = 20;
 
-/// Bytes kept by holds, per camera.
+/// The bytes that holds keep of each camera.
 pub(crate) type KeptBytes = BTreeMap<CameraKey, u64>;
 
 /// Measures how much holds keep, in a separate thread, since they may keep a million segments.
@@ -100,6 +106,7 @@ pub(crate) struct HeldBytesMeter {
     last: Arc<Mutex<LastMeasurement>>,
 }
 
+/// The latest result, which the meter shares with its thread.
 #[derive(Default)]
 struct LastMeasurement {
     /// Counts changes of the holds, to ignore results for earlier ones.
@@ -111,13 +118,15 @@ struct LastMeasurement {
 }
 
 impl HeldBytesMeter {
-    /// The last result for these holds. `None` if they haven't been measured yet.
+    /// Returns the last result for these holds, or `None` if they haven't been measured yet. It begins a measurement if one is due,
+    /// and doesn't wait for it.
     pub(crate) fn kept(&mut self, archive: &ArchiveReader, in_force: &[Hold]) -> Option<KeptBytes> {
         let mut last = self.last.lock();
         if self.holds != in_force {
             self.holds = in_force.to_vec();
             last.change += 1;
-            (last.kept, last.next) = (None, None);
+            last.kept = None;
+            last.next = None;
         }
         if in_force.is_empty() {
             return Some(KeptBytes::new());
@@ -130,11 +139,13 @@ impl HeldBytesMeter {
         last.kept.clone()
     }
 
+    /// Starts the thread that measures. Its result is dropped if the holds have changed again after `change`.
     fn begin(&self, archive: ArchiveReader, change: u64) {
-        let (holds, shared) = (self.holds.clone(), self.last.clone());
+        let holds = self.holds.clone();
+        let shared = self.last.clone();
         let measure = move || {
             let began = wire::clock::now();
-            let measured = kept(&archive, &holds);
+            let measured = measure_held_bytes(&archive, &holds);
             let mut last = shared.lock();
             last.running = false;
             if last.change != change {
@@ -142,7 +153,7 @@ impl HeldBytesMeter {
             }
             match measured {
                 Ok(kept) => last.kept = Some(kept),
-                // Until it is known, nothing is deleted because of a camera's limit.
+                // Until the size is known, nothing is deleted because of a camera's limit.
                 Err(error) => {
                     tracing::error!(
                         target: "archive::retention::holds",
@@ -152,7 +163,7 @@ impl HeldBytesMeter {
                     )
                 }
             }
-            last.next = Some(wire::clock::now() + AGAIN.max(began.elapsed() * SHARE));
+            last.next = Some(wire::clock::now() + PAUSE_MIN.max(began.elapsed() * PAUSE_FACTOR));
         };
         if let Err(error) = std::thread::Builder::new().name("holds".into()).spawn(measure) {
             tracing::error!(
@@ -165,20 +176,20 @@ impl HeldBytesMeter {
     }
 }
 
-/// Bytes kept by these holds. Footage kept by several holds counts once.
-fn kept(archive: &ArchiveReader, holds: &[Hold]) -> Result<KeptBytes> {
+/// Measures the bytes that these holds keep. Footage kept by several holds counts once.
+fn measure_held_bytes(archive: &ArchiveReader, holds: &[Hold]) -> Result<KeptBytes> {
     let mut kept = KeptBytes::new();
     for (site, stream) in archive.streams() {
         let camera = CameraKey { site: site.clone(), id: stream.camera().to_owned() };
-        // One without a start stands in for holds that can't be read, and has no range to measure.
-        let of = holds
+        // A hold without a start stands in for holds that can't be read, and has no range to measure.
+        let held_times = holds
             .iter()
             .filter(|hold| hold.is_of(&camera) && hold.time.start > UnixMicros::MIN)
             .map(|hold| hold.time);
-        let mut ranges = Vec::from_iter(of);
+        let mut ranges = Vec::from_iter(held_times);
         let doubted = if ranges.is_empty() { Vec::new() } else { archive.doubted_footage((&site, &stream)) };
         for range in ranges.clone() {
-            ranges.extend(doubted.iter().filter_map(|one| one.stored_within(range)));
+            ranges.extend(doubted.iter().filter_map(|footage| footage.stored_within(range)));
         }
         for range in merged(ranges) {
             let bytes = held_bytes(archive, (&camera, &stream), range)?;
@@ -201,7 +212,8 @@ fn merged(mut ranges: Vec<TimeRange>) -> Vec<TimeRange> {
     merged
 }
 
-/// Segments in two ranges are counted twice, which is at most one segment per end of a hold.
+/// Returns the bytes of a stream's footage in this archive within the range. A segment that reaches into two ranges is counted for
+/// both, which is at most one segment per end of a hold.
 fn held_bytes(
     archive: &ArchiveReader,
     (camera, stream): (&CameraKey, &StreamId),
@@ -211,7 +223,8 @@ fn held_bytes(
     // A hold may end far in the future.
     let range = TimeRange::new(range.start, range.end.min(wire::clock::wall() + AHEAD));
     archive.query_in_chunks((&camera.site, stream), range, |piece| {
-        let present = piece.iter().filter(|one| one.present).filter_map(|one| one.entry.segment());
+        let present =
+            piece.iter().filter(|stored| stored.present).filter_map(|stored| stored.entry.segment());
         bytes += present.map(|segment| segment.bytes).sum::<u64>();
     })?;
     Ok(bytes)

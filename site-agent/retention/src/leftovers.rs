@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 
+use archive::{Archive, ArchiveError, PrunedContent, PrunedSpan, Result, layout, record_as_lost};
+use service::disk_calls;
 use wire::clock::TrustedTime;
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, SiteId, StreamId, TimeRange, UnixMicros};
@@ -18,46 +20,47 @@ use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, SiteId, StreamId, TimeRa
 use super::events::{DeletedWhere, ExpiryContext, micros};
 use super::hidden_events::recorded;
 use super::plan::{CameraKey, DeletionRules};
-use super::{Now, RetentionSettings, TombstoneDestination, record_as_lost};
-use archive::{Archive, ArchiveError, PrunedContent, PrunedSpan, Result, layout};
-use service::disk_calls;
+use super::{Now, RetentionSettings, TombstoneDestination};
 
-/// Of each kind, while the holds are locked.
+/// How many damaged segments or leftover files are handled each time that the holds are locked.
 const FILES_PER_STEP: usize = 64;
 const BEGINNING: UnixMicros = UnixMicros(0);
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Deletes nothing while the holds are unknown or the index is incomplete. A file that fails doesn't hold up the others.
+/// Gives up the damaged segments that have expired, and deletes the leftover files that have. It deletes nothing while the holds
+/// are unknown or the index is incomplete. A file that fails doesn't stop the others.
 pub(crate) fn delete_expired(
     archive: &Archive,
     settings: &RetentionSettings,
     now: TrustedTime,
 ) -> Result<()> {
-    let (mut outcome, mut after) = (Ok(()), None);
+    let mut outcome = Ok(());
+    let mut after = None;
     loop {
         let damaged = archive.damaged(after.as_ref(), FILES_PER_STEP)?;
         let Some(last) = damaged.last() else { break };
         after = Some((last.ledger.clone(), last.seq));
-        outcome = outcome.and(Judge::with(archive, settings, now, |judge| {
-            for one in damaged.iter().filter(|one| !archive.is_on_missing_disk(one)) {
-                let time = TimeRange::from_micros(one.segment.start_us, one.segment.end_us);
-                // Its file waits in `media/` for a copy that may never come. This moves it to `discarded/`.
-                if judge.has_expired(&judge.camera(&one.ledger)?, time)? {
-                    record_as_lost(archive, settings.writer, one, GapCause::Corrupt)?;
+        outcome = outcome.and(ExpiryChecker::with_holds_locked(archive, settings, now, |checker| {
+            for entry in damaged.iter().filter(|entry| !archive.is_on_missing_disk(entry)) {
+                let time = TimeRange::from_micros(entry.segment.start_us, entry.segment.end_us);
+                // The segment's file waits in `media/` for a copy that may never come. This moves it to `discarded/`.
+                if checker.has_expired(&checker.camera(&entry.ledger)?, time)? {
+                    record_as_lost(archive, settings.writer, entry, GapCause::Corrupt)?;
                 }
             }
             Ok(())
         }));
     }
-    for files in find(archive)?.chunks(FILES_PER_STEP) {
-        outcome = outcome.and(Judge::with(archive, settings, now, |judge| {
-            files.iter().map(|file| judge.delete_if_expired(file)).fold(Ok(()), Result::and)
+    for files in find_leftovers(archive)?.chunks(FILES_PER_STEP) {
+        outcome = outcome.and(ExpiryChecker::with_holds_locked(archive, settings, now, |checker| {
+            files.iter().map(|file| checker.delete_if_expired(file)).fold(Ok(()), Result::and)
         }));
     }
     outcome
 }
 
-fn find(archive: &Archive) -> Result<Vec<PathBuf>> {
+/// Lists the files and folders of the kinds in the table above.
+fn find_leftovers(archive: &Archive) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     let mut add = |folder: PathBuf, is_wanted: fn(&str) -> bool| {
         let names = layout::list_names(&folder)?.into_iter().filter(|name| is_wanted(name));
@@ -72,28 +75,31 @@ fn find(archive: &Archive) -> Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-struct Judge<'a> {
+/// Decides whether leftover files have expired, and deletes them. It exists only while the holds are locked.
+struct ExpiryChecker<'a> {
     archive: &'a Archive,
     rules: &'a DeletionRules,
     now: TrustedTime,
     is_vault: bool,
+    /// The expired times of each camera that has been asked about.
     expired: BTreeMap<CameraKey, RangeSet>,
 }
 
-impl Judge<'_> {
-    fn with(
+impl ExpiryChecker<'_> {
+    /// Locks the holds and calls `act`. It does nothing while the holds are unknown or the index is incomplete.
+    fn with_holds_locked(
         archive: &Archive,
         settings: &RetentionSettings,
         now: TrustedTime,
-        act: impl FnOnce(&mut Judge<'_>) -> Result<()>,
+        act: impl FnOnce(&mut ExpiryChecker<'_>) -> Result<()>,
     ) -> Result<()> {
-        let held = settings.holds.lock_for_step();
-        if held.unknown.is_some() || archive.is_index_lost() {
+        let holds_state = settings.holds.lock_for_step();
+        if holds_state.unknown.is_some() || archive.is_index_lost() {
             return Ok(());
         }
-        let rules = DeletionRules { holds: held.holds.clone(), ..(settings.rules)() };
+        let rules = DeletionRules { holds: holds_state.holds.clone(), ..(settings.rules)() };
         let is_vault = matches!(settings.writer, TombstoneDestination::Vault(_));
-        act(&mut Judge { archive, rules: &rules, now, is_vault, expired: BTreeMap::new() })
+        act(&mut ExpiryChecker { archive, rules: &rules, now, is_vault, expired: BTreeMap::new() })
     }
 
     fn delete_if_expired(&mut self, path: &Path) -> Result<()> {
@@ -120,11 +126,12 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Names in `discarded/` have `CAMERA_STREAM_ORIGIN` in them, and no slug has an underscore.
+    /// Returns the known ledger that a file's name mentions. Names in `discarded/` have `CAMERA_STREAM_ORIGIN` in them, and no slug
+    /// has an underscore.
     fn ledger_in(&self, name: &str) -> Option<LedgerId> {
         name.split('_').collect::<Vec<_>>().windows(3).find_map(|parts| {
-            let (stream, origin) =
-                (StreamId::new(parts[0], parts[1]).ok()?, parts[2].parse::<OriginId>().ok()?);
+            let stream = StreamId::new(parts[0], parts[1]).ok()?;
+            let origin = parts[2].parse::<OriginId>().ok()?;
             Some(LedgerId { origin, stream }).filter(|ledger| self.archive.ledger(ledger).is_some())
         })
     }
@@ -135,7 +142,8 @@ impl Judge<'_> {
         Ok(CameraKey::of(&record.site()?, ledger))
     }
 
-    /// Of a pruned segment, only the time of those around it is known.
+    /// Returns the time of the segment that a file is named after, if the index knows it. For a pruned segment, that is the time of
+    /// all that was pruned with it.
     fn time_of_segment(&self, ledger: &LedgerId, name: &str) -> Result<Option<TimeRange>> {
         let number = name.rsplit('_').next().and_then(|file| layout::parse_segment_number(Path::new(file)));
         let Some(number @ SegmentNumber(wanted)) = number else { return Ok(None) };
@@ -159,11 +167,12 @@ impl Judge<'_> {
             &ledger.stream,
             TimeRange::new(BEGINNING, UnixMicros::MAX),
         )?;
-        // Spans count the entries between segments too, so several may seem to have it. The last is the one.
+        // Spans count the entries between segments too, so several may seem to have the segment. The last of them does.
         Ok(spans.into_iter().filter(may_have_it).max_by_key(|span| span.seqs.start).map(|span| span.time))
     }
 
-    /// The kernel's clock may have been wrong when it wrote the file. A time that can't be right is replaced by now.
+    /// Returns when a file was last written. The kernel's clock may have been wrong then, so a time that can't be right is replaced
+    /// by now, also on the file itself.
     fn last_written(&self, path: &Path, ledger: Option<&LedgerId>) -> io::Result<UnixMicros> {
         let opened = match ledger {
             Some(ledger) => self.archive.ledger(ledger).map(|record| record.opened()),
@@ -183,6 +192,7 @@ impl Judge<'_> {
         Ok(written.max(rebuilt.unwrap_or(written)))
     }
 
+    /// Returns whether all of this time has expired for the camera, and no hold keeps any of it.
     fn has_expired(&mut self, camera: &CameraKey, time: TimeRange) -> Result<bool> {
         if !self.expired.contains_key(camera) {
             let Self { archive, rules, now, is_vault, .. } = *self;
@@ -194,9 +204,10 @@ impl Judge<'_> {
         Ok(self.expired[camera].contains_all(time.start..time.end.max(time.start + 1)))
     }
 
+    /// Returns whether everything before `until` has expired for all cameras. It is false if the archive knows no camera.
     fn has_all_expired(&mut self, until: UnixMicros) -> Result<bool> {
         let streams = self.archive.streams();
-        // Also the holds on cameras that a rebuilt index doesn't know.
+        // This includes the holds on cameras that a rebuilt index doesn't know.
         let is_held =
             self.rules.holds.iter().any(|hold| hold.time.start < until && hold.is_in_force(Some(self.now)));
         if is_held || streams.is_empty() {

@@ -1,11 +1,26 @@
 //! Retention: deletes what is too old or too much, and frees space before a disk is full, so that recording
 //! never stops as long as something may be deleted.
 //!
-//! [`plan`], which is pure, decides what is deleted, based on the [`survey`]. This module
-//! runs it in a thread every few seconds, and immediately
-//! when a writer finds no space. It deletes in small steps, so that commits aren't delayed.
+//! | module | content |
+//! |---|---|
+//! | [`plan`] | decides which segments are deleted, in which order, and why; pure |
+//! | `survey`, `context` | collects the candidates for that plan from the index |
+//! | `unindexed`, `file_sizes` | the candidates and sizes of files without entries, while the index is being rebuilt |
+//! | `eviction` | frees a vault's cache when the hub has an object store |
+//! | `refused` | makes room on disks that refuse writes although they report free space |
+//! | `emergency_deletions` | files that are deleted so that a full archive can be opened |
+//! | [`Holds`], [`site_holds`] | the holds that retention respects; how a site stores those that the hub sends |
+//! | `events`, `hidden_events` | removes expired events from the index, and hides them from searches until then |
+//! | `prunable`, `pruning` | decides which entries may leave the index, and removes them |
+//! | `erasure`, `leftovers`, `daily` | removes what is left of expired footage outside its segment files |
+//! | [`availability()`] | how much footage of a range is at the hub, at the site, or gone |
+//! | [`RetentionStatus`], [`settings`] | the status and metrics; the configuration of the limits |
 //!
-//! It doesn't know about cameras or the network; what the hub has acknowledged is stored in the archive.
+//! [`start`] runs the survey and the plan in a thread, every few seconds and immediately when a writer finds no space. It
+//! deletes in small steps, so that commits aren't delayed.
+//!
+//! The crate doesn't know about cameras or the network; what the hub has acknowledged is stored in the archive.
+//! Its log lines keep the targets `archive::…` that releases had.
 
 mod availability;
 #[cfg(test)]
@@ -22,6 +37,8 @@ mod events;
 mod eviction;
 mod file_sizes;
 mod hidden_events;
+#[cfg(test)]
+mod hold_tests;
 mod holds;
 mod leftovers;
 #[cfg(test)]
@@ -44,20 +61,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use archive::disks::FIRST;
+use archive::{
+    Archive, ArchiveChange, ArchiveError, ChangeOutcome, DiskNumber, EmergencyDeletion, Result,
+    TOMBSTONE_SPAN_MAX, TombstoneDestination,
+};
 use service::workers::{Thread, Worker, Workers};
 use wire::clock::TrustedTime;
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginId, RangeSet, SiteId, TimeRange, UnixMicros};
 
-use archive::disks::FIRST;
-use archive::{
-    Archive, ArchiveChange, ArchiveError, ChangeOutcome, DiskNumber, EmergencyDeletion, Result,
-    TOMBSTONE_SPAN_MAX,
-};
-
-use archive::{TombstoneDestination, record_as_lost};
-pub use availability::{Availability, Whereabouts, availability, locate_segments};
-pub use daily::Daily;
+pub use availability::{Availability, SegmentLocation, availability, locate_segments};
+pub use daily::DailySchedule;
 pub use emergency_deletions::allows_emergency_deletion;
 pub use erasure::start_erasure;
 pub use holds::Holds;
@@ -74,46 +89,48 @@ use plan::{
 use pruning::{PruningContext, PruningSweep};
 use survey::Survey;
 
-/// How often to run, if nobody asks for space.
+/// How often retention runs if no writer asks for space.
 const EVERY: Duration = Duration::from_secs(5);
-/// Segments per step: one commit and this many files.
+/// The most segments that one step deletes. A step takes one commit.
 const STEP: usize = 64;
 /// The pause between two steps, in which recorders can commit.
 const PAUSE: Duration = Duration::from_millis(20);
-/// Steps of pruning in one turn, during which nobody gets room.
+/// The most steps of pruning in a row. No space is freed meanwhile.
 const PRUNING_STEPS: usize = 16;
 
 /// Returns the current rules, which change when the configuration is reloaded.
 pub type DeletionRulesLookup = dyn Fn() -> DeletionRules + Send + Sync;
 
+/// What the retention and the erasure of an archive are started with.
 #[derive(Clone)]
 pub struct RetentionSettings {
-    /// What is deleted and when. The holds in it are replaced by `holds`.
+    /// Returns what is deleted and when. The holds in its result are replaced by `holds`.
     pub rules: Arc<DeletionRulesLookup>,
     pub holds: Arc<Holds>,
     /// The size of the reserve for a full disk.
     pub ballast_bytes: u64,
+    /// The ledgers in which deletions are recorded.
     pub writer: TombstoneDestination,
 }
 
-/// Starts the retention thread. It is stopped after its current step.
+/// Starts the retention thread. When it is stopped, it finishes its current step first.
 pub fn start(
     archive: &Archive,
     settings: RetentionSettings,
     status: Arc<RetentionStatus>,
     workers: &Workers,
 ) -> Result<Thread> {
-    let mut keeper = RetentionWorker::new(archive.clone(), settings, status, wire::clock::wall());
+    let mut retention = RetentionWorker::new(archive.clone(), settings, status, wire::clock::wall());
     let stopped = archive.clone();
     let spawned = workers.spawn_thread(
         "retention",
-        move |worker| keeper.run(worker),
+        move |worker| retention.run(worker),
         move || stopped.disk_space().end(),
     );
     spawned.map_err(ArchiveError::io("start the retention thread of archive", archive.dir()))
 }
 
-/// Deletes at once what retention would delete in the background if it were `now`. For simulations.
+/// Deletes at once what retention would delete in the background if it were `now`. Simulations use it.
 #[doc(hidden)]
 pub fn delete_due(archive: &Archive, settings: RetentionSettings, now: TrustedTime) -> Result<()> {
     let now = Now { wall: now.get(), trusted: Some(now) };
@@ -123,10 +140,12 @@ pub fn delete_due(archive: &Archive, settings: RetentionSettings, now: TrustedTi
     Ok(())
 }
 
+/// The time of a step, by this machine's clock and as far as it can be trusted.
 #[derive(Clone, Copy, Debug)]
 struct Now {
-    /// For what is written down. It decides no deletion.
+    /// The time with which deletions are recorded. It decides no deletion of footage.
     wall: UnixMicros,
+    /// The time by which footage and holds expire, or `None` while the clock is in doubt.
     trusted: Option<TrustedTime>,
 }
 
@@ -136,7 +155,7 @@ impl Now {
     }
 }
 
-/// Carries out the steps.
+/// The state of the retention thread, which surveys, plans and deletes step by step.
 struct RetentionWorker {
     archive: Archive,
     settings: RetentionSettings,
@@ -146,13 +165,16 @@ struct RetentionWorker {
     survey: Survey,
     events: EventSweep,
     pruning: PruningSweep,
-    measure: HeldBytesMeter,
+    held_bytes_meter: HeldBytesMeter,
+    /// When retention was started. At a site, this counts as the start of the current run.
     began: UnixMicros,
+    /// The disks on which the last step freed bytes without reaching the upper watermark.
     making_room: BTreeSet<DiskNumber>,
+    /// The disks on which the last step freed inodes without reaching the upper watermark.
     freeing_inodes: BTreeSet<DiskNumber>,
     /// Files that were deleted to open the archive and aren't recorded yet.
     emergency_deletions: Vec<EmergencyDeletion>,
-    /// Another program has taken even the reserve, so the last step couldn't record its deletions.
+    /// Whether the last step couldn't record its deletions, because another program has taken even the reserve.
     too_full_to_delete: bool,
 }
 
@@ -172,7 +194,7 @@ impl RetentionWorker {
             survey: Survey::default(),
             events: EventSweep::default(),
             pruning: PruningSweep::default(),
-            measure: HeldBytesMeter::default(),
+            held_bytes_meter: HeldBytesMeter::default(),
             began,
             making_room: BTreeSet::new(),
             freeing_inodes: BTreeSet::new(),
@@ -181,7 +203,8 @@ impl RetentionWorker {
         }
     }
 
-    /// Is called again after a panic, so it relies on nothing that an interrupted step may have left half updated.
+    /// Runs retention until it is stopped. It is called again after a panic, so it relies on nothing that an interrupted step may
+    /// have left half updated.
     fn run(&mut self, worker: &Worker) {
         self.survey = Survey::default();
         self.events = EventSweep::default();
@@ -213,8 +236,9 @@ impl RetentionWorker {
                     false
                 }
             };
-            let has_hope = archive.disks().in_use().iter().any(|disk| !disk.disk_space().is_hopeless());
-            room.answer(has_hope && archive.disks().admit(0));
+            let has_usable_disk =
+                archive.disks().in_use().iter().any(|disk| !disk.disk_space().is_hopeless());
+            room.answer(has_usable_disk && archive.disks().admit(0));
             if !again || room.is_stopping() {
                 break;
             }
@@ -242,7 +266,7 @@ impl RetentionWorker {
     }
 
     fn prune_or_report(&mut self, worker: &Worker) {
-        // Entries wait while the disk is full: removing them takes room at first.
+        // Pruning waits while the disk is full, since removing entries takes room at first.
         if let Err(error) = self.prune(wire::clock::trusted())
             && !error.is_out_of_space()
         {
@@ -251,16 +275,18 @@ impl RetentionWorker {
         }
     }
 
+    /// Runs up to [`PRUNING_STEPS`] steps of pruning. It prunes nothing without a trusted time, while the index is being rebuilt,
+    /// or while deletion is suspended.
     fn prune(&mut self, now: Option<TrustedTime>) -> Result<()> {
         let Some(now) = now.filter(|_| !self.archive.is_index_lost()) else { return Ok(()) };
         let mut rules = (self.settings.rules)();
         let Some(pruning) = rules.pruning.take() else { return Ok(()) };
         for _ in 0..PRUNING_STEPS {
-            let held_now = self.settings.holds.lock_for_step();
-            if held_now.unknown.is_some() || self.archive.disk_space().is_stopping() {
+            let holds_state = self.settings.holds.lock_for_step();
+            if holds_state.unknown.is_some() || self.archive.disk_space().is_stopping() {
                 break;
             }
-            rules.holds.clone_from(&held_now.holds);
+            rules.holds.clone_from(&holds_state.holds);
             let context = PruningContext { archive: &self.archive, rules: &rules, pruning: &pruning, now };
             if !self.pruning.step(&context)? {
                 break;
@@ -269,8 +295,7 @@ impl RetentionWorker {
         Ok(())
     }
 
-    /// Free bytes on each disk. Additional disks that don't respond are left out; the disk watcher handles
-    /// them.
+    /// Returns the free bytes on each disk. Additional disks that don't respond are left out; the disk watcher handles them.
     fn free_on_disks(&self) -> Result<BTreeMap<DiskNumber, u64>> {
         let mut free = BTreeMap::new();
         for disk in self.archive.disks().in_use() {
@@ -286,55 +311,59 @@ impl RetentionWorker {
         Ok(free)
     }
 
-    /// Runs one step and returns how many segments it has deleted, or else from how many hours events. `free` are the free bytes on each disk.
+    /// Runs one step. `free` has the free bytes of each disk.
+    ///
+    /// Returns the number of segments that it has deleted or, if there were none, the number of hours from which it has removed
+    /// events. So 0 means that no further step is needed now.
     fn step(&mut self, now: &Now, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
-        self.enter_freed_to_open(now.wall)?;
+        self.record_emergency_deletions(now.wall)?;
         let deleted = self.archive.delete_freed_files(STEP)?;
         // Locked until the end of the step: whoever changes the holds can rely on nothing being deleted by
         // the old ones afterwards.
         let shared = self.settings.holds.clone();
-        let held_now = shared.lock_for_step();
-        let holds = &held_now.holds;
-        // After the holds: a hub node knows the other nodes' retention by the time that it knows them.
+        let holds_state = shared.lock_for_step();
+        let holds = &holds_state.holds;
+        // The rules are read after the holds: once a hub node knows the holds, it also knows the other nodes' retention.
         self.rules = (self.settings.rules)();
         self.rules.holds.clone_from(holds);
         let evicts = self.archive.has_store();
-        // Before the rules become those of eviction. A failure must not keep footage from being deleted.
+        // Events expire before eviction replaces the rules. Their error is returned last, so that footage is deleted anyway.
         let is_vault = matches!(self.settings.writer, TombstoneDestination::Vault(_));
         let context = ExpiryContext { archive: &self.archive, rules: &self.rules, now: *now, is_vault };
-        let expired_hours = if held_now.unknown.is_none() { self.events.step(&context) } else { Ok(0) };
+        let expired_hours = if holds_state.unknown.is_none() { self.events.step(&context) } else { Ok(0) };
         let marks = self.rules.marks;
         let mut planned_free = free.clone();
         if evicts {
             let cache = eviction::CacheState::of(&self.archive, free.values().sum());
             let inputs = eviction::inputs(marks, free, cache);
-            (self.rules, planned_free) = (inputs.rules, inputs.free);
+            self.rules = inputs.rules;
+            planned_free = inputs.free;
         }
         let own = self.settings.writer.origin();
-        let current = |origin: OriginId| origin == own;
+        let is_current_run = |origin: OriginId| origin == own;
         let rules = &self.rules;
         let disks: Vec<_> = free.keys().copied().collect();
-        let look = SurveyContext {
+        let survey_context = SurveyContext {
             archive: &self.archive,
             rules,
             now: now.trusted,
-            current: &current,
+            is_current_run: &is_current_run,
             run_began: (!is_vault).then_some(self.began),
             evicts,
             disks: &disks,
         };
-        let (mut segments, on_disk) = self.survey.take(&look)?;
-        if held_now.unknown.is_some() && !evicts {
+        let (mut segments, on_disk) = self.survey.refresh(&survey_context)?;
+        if holds_state.unknown.is_some() && !evicts {
             segments.clear();
         }
         let in_force: Vec<_> = holds.iter().filter(|hold| hold.is_in_force(now.trusted)).cloned().collect();
-        let kept = self.measure.kept(&self.archive, &in_force);
+        let kept = self.held_bytes_meter.kept(&self.archive, &in_force);
         let state = RetentionInputs {
             now: now.trusted,
             disks: planned_free.iter().map(|(disk, free)| (*disk, self.room_on(*disk, *free))).collect(),
             inodes: free.keys().filter_map(|disk| Some((*disk, self.inodes_on(*disk)?))).collect(),
             refused: refused::wanted(&self.archive, &segments, on_disk.values().sum(), marks),
-            kept: kept_of(&on_disk, &in_force, kept.as_ref()),
+            kept: held_bytes_by_camera(&on_disk, &in_force, kept.as_ref()),
             on_disk,
         };
         let plan = plan::plan(rules, &state, segments, STEP);
@@ -349,7 +378,8 @@ impl RetentionWorker {
         // Recording continues as long as one disk has space.
         let stuck = self.too_full_to_delete || free.keys().all(|disk| is_hopeless(disk) || is_full(disk));
         let is_refused = free.keys().all(is_hopeless);
-        (self.making_room, self.freeing_inodes) = (plan.making_room, plan.freeing_inodes);
+        self.making_room = plan.making_room;
+        self.freeing_inodes = plan.freeing_inodes;
         let has_all_disks = self.archive.disks().all().iter().all(|disk| free.contains_key(&disk.number()));
         let is_all_surveyed = has_all_disks && in_force.is_empty() && !self.archive.is_index_lost();
         self.status.record_step(status::StepFindings {
@@ -367,18 +397,19 @@ impl RetentionWorker {
             holds: in_force.len(),
             oldest: is_all_surveyed.then(|| self.survey.oldest().unwrap_or(now.wall)),
             kept_bytes: kept.map(|kept| kept.values().sum()),
-            unknown: held_now.unknown.clone(),
+            unknown: holds_state.unknown.clone(),
             undeletable: self.archive.undeletable_message(),
         });
         // Held footage is evicted like any other.
         let note = status::held_space_note(&self.status.snapshot()).filter(|_| !evicts);
         self.archive.disk_space().set_held_space_note(note);
-        let free = plan.free.into_iter().map(|(segment, _)| segment);
-        let (indexed, unindexed): (Vec<_>, Vec<_>) = free.partition(|segment| segment.unindexed.is_none());
+        let to_delete = plan.free.into_iter().map(|(segment, _)| segment);
+        let (indexed, unindexed): (Vec<_>, Vec<_>) =
+            to_delete.partition(|segment| segment.unindexed.is_none());
         let freed = match evicts {
             true => eviction::evict(&self.archive, &indexed)?,
             false => {
-                self.free(groups(&self.rules, indexed.into_iter()), now.wall)?
+                self.free(deletion_groups(&self.rules, indexed.into_iter()), now.wall)?
                     + self.free_unindexed(&unindexed, now.wall)?
             }
         };
@@ -393,18 +424,25 @@ impl RetentionWorker {
         DiskFreeSpace { free_bytes, making_room: self.making_room.contains(&disk) }
     }
 
+    /// Returns the free inodes of a disk with their watermarks, or `None` if no limit on its files is known.
     fn inodes_on(&self, disk: DiskNumber) -> Option<DiskFreeInodes> {
         let inodes = self.archive.disks().get(disk)?.disk_space().inodes()?;
         let marks = Watermarks { low: inodes.low_mark(), high: inodes.high_mark() };
         Some(DiskFreeInodes { free: inodes.free, marks, making_room: self.freeing_inodes.contains(&disk) })
     }
 
-    /// Records deletions of all groups with a single sync. Returns the number of segments.
+    /// Records the deletions of all groups with a single sync, and returns the number of their segments. The files are deleted
+    /// afterwards.
     fn free(&mut self, groups: Vec<DeletionGroup>, at: UnixMicros) -> Result<usize> {
         let change = |group: &DeletionGroup| {
             let ledger = self.settings.writer.ledger_about(&self.archive, &group.site, &group.of, at)?;
-            let (of, seqs, cause) = (group.of.clone(), group.seqs.clone(), group.cause);
-            Ok(ArchiveChange::Free { ledger, at, of, seqs, cause })
+            Ok(ArchiveChange::Free {
+                ledger,
+                at,
+                of: group.of.clone(),
+                seqs: group.seqs.clone(),
+                cause: group.cause,
+            })
         };
         let changes = groups.iter().map(change).collect::<Result<Vec<_>>>()?;
         let mut freed = 0;
@@ -419,26 +457,28 @@ impl RetentionWorker {
                 self.survey.unindexed.sizes.freed(&camera, group.bytes);
             }
             self.status.freed(group.count, group.bytes, group.cause);
-            let (cause, count) = (group.cause.as_str_name(), group.count);
+            let cause = group.cause.as_str_name();
+            let count = group.count;
             tracing::info!(target: "archive::retention", ledger = %group.of, seqs = ?group.seqs, count, cause, "deleted footage");
         }
         Ok(freed)
     }
 }
 
-/// The bytes kept by holds, for each camera with a hold.
-fn kept_of(
+/// Returns the bytes under holds for each camera that has a hold. They are `None` until they have been measured.
+fn held_bytes_by_camera(
     on_disk: &BTreeMap<CameraKey, u64>,
     in_force: &[Hold],
     kept: Option<&KeptBytes>,
 ) -> BTreeMap<CameraKey, Option<u64>> {
-    let of = |camera: &&CameraKey| in_force.iter().any(|hold| hold.is_of(camera));
+    let has_hold = |camera: &&CameraKey| in_force.iter().any(|hold| hold.is_of(camera));
     let bytes = |camera: &CameraKey| kept.map(|kept| kept.get(camera).copied().unwrap_or(0));
-    on_disk.keys().filter(of).map(|camera| (camera.clone(), bytes(camera))).collect()
+    on_disk.keys().filter(has_hold).map(|camera| (camera.clone(), bytes(camera))).collect()
 }
 
 /// The content of one entry about deletions: one ledger, one cause, about an hour at most.
 struct DeletionGroup {
+    /// The ledger of the deleted segments.
     of: LedgerId,
     site: SiteId,
     cause: GapCause,
@@ -448,7 +488,8 @@ struct DeletionGroup {
     count: usize,
 }
 
-fn groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec<DeletionGroup> {
+/// Groups the segments by the tombstone that will record their deletion.
+fn deletion_groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec<DeletionGroup> {
     let mut groups: Vec<DeletionGroup> = Vec::new();
     let mut last: BTreeMap<(LedgerId, i32), usize> = BTreeMap::new();
     for segment in segments {

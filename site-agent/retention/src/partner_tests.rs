@@ -2,14 +2,14 @@
 
 use std::fs;
 
+use archive::fixtures::{ledger, record};
+use archive::segment_files;
 use wire::{OriginKind, proto};
 
 use super::plan::RetentionPolicy;
-use super::tests::{RUN, ack, for_room, keeper, now, recorded};
+use super::tests::{RUN, ack, for_room, new_worker, now, recorded};
 use super::*;
 use crate::site_holds::PartnerHolds;
-use archive::fixtures::{ledger, record};
-use archive::segment_files;
 
 fn other_site() -> SiteId {
     SiteId::new("shop-2").unwrap()
@@ -40,14 +40,14 @@ fn the_copy_goes_before_unsent_footage_and_is_no_loss() {
     let dir = tempfile::tempdir().unwrap();
     let archive = with_copy(dir.path());
     ack(&archive, RUN, 0..1);
-    let mut keeper = keeper(&archive, for_room(1000, 0));
-    assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
+    let mut worker = new_worker(&archive, for_room(1000, 0));
+    assert_eq!(worker.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
     assert_eq!(gone(&archive), [vec![0], vec![]], "what the hub has is older");
     for _ in 0..4 {
-        keeper.step(&now(100), &[(0, 999)].into()).unwrap();
+        worker.step(&now(100), &[(0, 999)].into()).unwrap();
     }
     assert_eq!(gone(&archive), [vec![0], vec![0, 1, 2, 3]]);
-    assert_eq!(keeper.status.snapshot().lost_segments, 0);
+    assert_eq!(worker.status.snapshot().lost_segments, 0);
     let of_other = archive.map_site_ledgers(&other_site(), |ledger, record| {
         Some((ledger.origin.kind(), record.is_from_local_standby()))
     });
@@ -60,7 +60,7 @@ fn the_copy_has_the_age_limit_of_its_pair_and_obeys_its_sites_holds() {
     let archive = with_copy(dir.path());
     let limit = RetentionPolicy { age_max: Some(Duration::from_secs(50)), bytes_max: None };
     let rules = DeletionRules { partner_copies: [(other_site(), limit)].into(), ..for_room(0, 0) };
-    let mut keeper = keeper(&archive, rules);
+    let mut worker = new_worker(&archive, rules);
     let hold = proto::Hold {
         id: 1,
         from_us: 30_000_000,
@@ -72,10 +72,10 @@ fn the_copy_has_the_age_limit_of_its_pair_and_obeys_its_sites_holds() {
     let before = PartnerHolds::load(dir.path(), "hub", Arc::default());
     assert!(before.apply_update(&other_site(), &update).unwrap());
 
-    let restarted = PartnerHolds::load(dir.path(), "hub", keeper.settings.holds.clone());
+    let restarted = PartnerHolds::load(dir.path(), "hub", worker.settings.holds.clone());
     assert_eq!(restarted.confirmed_digest(&other_site()), Some(wire::holds::Digest::of(&update)));
-    keeper.settings.holds.set(Vec::new());
-    keeper.step(&now(100), &[(0, 1000)].into()).unwrap();
+    worker.settings.holds.set(Vec::new());
+    worker.step(&now(100), &[(0, 1000)].into()).unwrap();
     assert_eq!(gone(&archive), [vec![], vec![0, 2]]);
 }
 
@@ -85,12 +85,12 @@ fn unreadable_holds_keep_the_copy_and_nothing_else() {
     let archive = with_copy(dir.path());
     fs::write(dir.path().join("holds-of-shop-2.json"), "{").unwrap();
     let policy = RetentionPolicy { age_max: Some(Duration::from_secs(1)), bytes_max: None };
-    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
-    let holds = PartnerHolds::load(dir.path(), "hub", keeper.settings.holds.clone());
-    keeper.step(&now(100), &[(0, 1000)].into()).unwrap();
+    let mut worker = new_worker(&archive, DeletionRules { policy, ..DeletionRules::default() });
+    let holds = PartnerHolds::load(dir.path(), "hub", worker.settings.holds.clone());
+    worker.step(&now(100), &[(0, 1000)].into()).unwrap();
     assert_eq!(gone(&archive), [vec![0, 1], vec![]]);
     holds.apply_update(&other_site(), &proto::Holds::default()).unwrap();
-    keeper.step(&now(100), &[(0, 1000)].into()).unwrap();
+    worker.step(&now(100), &[(0, 1000)].into()).unwrap();
     assert_eq!(gone(&archive)[1], [0, 1, 2, 3]);
 }
 
@@ -120,10 +120,10 @@ fn a_pairs_limits_spare_young_footage_and_what_a_standby_recorded() {
         record(&archive, &ledger(6), 0);
         ack(&archive, 6, 0..1);
         let (partner_copies, copies_spared_for) = ([(other_site(), limit)].into(), Duration::from_secs(60));
-        let mut keeper =
-            keeper(&archive, DeletionRules { partner_copies, copies_spared_for, ..for_room(0, 0) });
+        let mut worker =
+            new_worker(&archive, DeletionRules { partner_copies, copies_spared_for, ..for_room(0, 0) });
         for _ in 0..3 {
-            keeper.step(&now(100), &[(0, 1000)].into()).unwrap();
+            worker.step(&now(100), &[(0, 1000)].into()).unwrap();
         }
         assert_eq!(gone(&archive), [vec![], vec![0, 1]], "{limit:?}");
         assert!(archive.ledger(&ledger(6)).unwrap().gone().is_empty(), "{limit:?}");

@@ -11,14 +11,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use archive::DiskNumber;
+pub use archive::refusals::RoomWanted;
 use wire::clock::TrustedTime;
 use wire::expiry::{self, Fate, Footage, HeldPeriod, Limits};
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginKind, SegmentNumber, Seq, SiteId, StreamPolicies, TimeRange, UnixMicros};
 
 use super::prunable::PruningRules;
-use archive::DiskNumber;
-pub use archive::refusals::RoomWanted;
 
 /// A camera, in an archive that may contain cameras of several sites.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +28,7 @@ pub struct CameraKey {
 }
 
 impl CameraKey {
+    /// Returns the camera that a ledger of this site belongs to.
     pub fn of(site: &SiteId, ledger: &LedgerId) -> Self {
         Self { site: site.clone(), id: ledger.stream.camera().to_owned() }
     }
@@ -38,15 +39,16 @@ impl CameraKey {
 pub struct RetentionPolicy {
     /// Older footage is deleted, even if it isn't acknowledged.
     pub age_max: Option<Duration>,
+    /// The most bytes that the camera's footage may take, apart from what is under holds.
     pub bytes_max: Option<u64>,
 }
 
-/// When space is freed on a disk.
+/// The amounts of free bytes or inodes at which deleting on a disk starts and stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Watermarks {
-    /// Starts when less than this is free.
+    /// Deleting starts when less than this is free.
     pub low: u64,
-    /// Stops when this much is free.
+    /// Deleting stops when this much is free.
     pub high: u64,
 }
 
@@ -58,17 +60,16 @@ pub enum UnackedPolicy {
     Free,
     /// It is kept, so recording stops.
     Keep,
-    /// For a vault: only copies that another vault has acknowledged are deleted, that is, what its standbys
-    /// recorded for sites with another vault. If there are none, the disk is full, which is reported
-    /// elsewhere.
+    /// A vault keeps it, and deletes only copies that another vault has acknowledged, that is, what its standbys recorded for sites
+    /// with another vault. If there are none, the disk is full, which is reported elsewhere.
     Vaulted,
 }
 
-/// Footage that must be kept.
+/// A legal hold: footage of a range of time that must be kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
     pub site: SiteId,
-    /// If empty, all cameras.
+    /// The cameras whose footage is held. An empty set means all cameras of the site.
     pub cameras: BTreeSet<String>,
     pub time: TimeRange,
     /// When the hold expires.
@@ -77,17 +78,18 @@ pub struct Hold {
 }
 
 impl Hold {
-    /// Does it apply to this footage at `now`?
+    /// Returns whether the hold is in force at `now` and keeps any of this camera's footage of `time`.
     pub fn keeps(&self, now: Option<TrustedTime>, camera: &CameraKey, time: TimeRange) -> bool {
         let period = HeldPeriod { time: self.time, until: self.until };
         self.is_of(camera) && expiry::is_held(time, [period], now)
     }
 
+    /// Returns whether the hold has yet to expire. Without a trusted time, no hold has expired.
     pub fn is_in_force(&self, now: Option<TrustedTime>) -> bool {
         expiry::is_in_force(self.until, now)
     }
 
-    /// Does it apply to this camera?
+    /// Returns whether the hold applies to this camera.
     pub fn is_of(&self, camera: &CameraKey) -> bool {
         self.site == camera.site && (self.cameras.is_empty() || self.cameras.contains(&camera.id))
     }
@@ -96,66 +98,69 @@ impl Hold {
 /// The rules for deletion.
 #[derive(Clone, Debug, Default)]
 pub struct DeletionRules {
-    /// The default for all cameras.
+    /// The limits of every camera that isn't in `cameras`.
     pub policy: RetentionPolicy,
-    /// Exceptions for single cameras.
+    /// The limits of single cameras, which replace `policy` for them.
     pub cameras: BTreeMap<CameraKey, RetentionPolicy>,
-    /// For each camera's footage with a partner's origin. A limit that isn't set is the default's.
+    /// The limits for the copy that this machine keeps as a site's partner. They apply to each camera's footage with a partner's
+    /// origin. Where a limit isn't set, the camera's usual one applies.
     pub partner_copies: BTreeMap<SiteId, RetentionPolicy>,
-    /// Those limits come from the hub, so they delete nothing younger than this.
+    /// The limits in `partner_copies` delete nothing younger than this, because they come from the hub.
     pub copies_spared_for: Duration,
     /// A camera's size limit doesn't delete footage younger than this. In a vault, anybody with a site's
     /// certificate could otherwise displace existing footage by sending more.
     pub spared_for: Duration,
     /// Cameras to which `spared_for` doesn't apply.
     pub unspared: BTreeSet<CameraKey>,
-    /// When space is freed. `None`: never, so whoever fills the disk has to stop.
+    /// The watermarks of each disk's free bytes. With `None`, no space is freed, so whoever fills the disk has to stop.
     pub marks: Option<Watermarks>,
     pub unacked: UnackedPolicy,
-    /// Is there a hub that acknowledges footage? Without one, nothing counts as lost before replication.
+    /// Whether there is a hub that acknowledges footage. Without one, nothing counts as lost before replication.
     pub acked_by_hub: bool,
     pub holds: Vec<Hold>,
     /// The replication policies. Footage that isn't sent counts as acknowledged.
     pub withheld: StreamPolicies,
-    /// What is sent of those streams all the same, because it is around events; and what the hub has asked for of a
-    /// partner's copy, the rest of which counts as acknowledged.
+    /// The entries that are sent although their stream is withheld, because they are around events; and those of a partner's copy
+    /// that the hub has asked for. The rest of such a copy counts as acknowledged.
     pub owed: wire::session::site::OwedEntries,
-    /// `None`: no entry leaves the index, as long as a peer doesn't know pruning.
+    /// The rules for pruning the index. They are `None` as long as a peer doesn't know pruning, and no entry leaves the index then.
     pub pruning: Option<PruningRules>,
 }
 
 impl DeletionRules {
-    /// The limits for a camera.
+    /// Returns the limits of a camera.
     pub fn of(&self, camera: &CameraKey) -> RetentionPolicy {
         self.cameras.get(camera).copied().unwrap_or(self.policy)
     }
 
-    /// The limits of a pair for this camera's copy.
+    /// Returns the limits that a pair sets for the partner's copy of this camera.
     fn of_copy(&self, camera: &CameraKey) -> RetentionPolicy {
         self.partner_copies.get(&camera.site).copied().unwrap_or_default()
     }
 
-    /// The age after which a camera has neither footage of its own nor a copy.
+    /// Returns the age after which a camera has neither footage of its own nor a copy, or `None` if it has no age limit.
     pub fn longest_age(&self, camera: &CameraKey) -> Option<Duration> {
         self.limits(camera, false)
             .age_max
             .map(|age| age.max(self.limits(camera, true).age_max.unwrap_or(age)))
     }
 
-    /// The age at which the copy of another site's footage is deleted.
+    /// Returns the age at which the copy of another site's footage is deleted.
     pub fn age_of_copies(&self, site: &SiteId) -> Option<Duration> {
         self.limits(&CameraKey { site: site.clone(), id: String::new() }, true).age_max
     }
 
-    /// For a segment that no hold keeps.
+    /// Returns what the limits say about a segment, if its camera has `camera_bytes`. It ignores holds, so the segment must be one
+    /// that no hold keeps.
     pub(crate) fn judge(&self, segment: &Segment, camera_bytes: u64, now: Option<TrustedTime>) -> Fate {
         let footage = Footage { time: segment.time, other_time: segment.other_time, camera_bytes };
         expiry::judge(footage, self.limits(&segment.camera, is_copy(segment)), [], now)
     }
 
+    /// Returns the limits for a camera's own footage or, with `is_copy`, for a partner's copy of it.
     fn limits(&self, camera: &CameraKey, is_copy: bool) -> Limits {
-        let (own, of_pair) =
-            (self.of(camera), if is_copy { self.of_copy(camera) } else { RetentionPolicy::default() });
+        let own = self.of(camera);
+        let of_pair = if is_copy { self.of_copy(camera) } else { RetentionPolicy::default() };
         let age_min = match of_pair.bytes_max {
             Some(_) => self.copies_spared_for,
             None if self.unspared.contains(camera) => Duration::ZERO,
@@ -168,22 +173,22 @@ impl DeletionRules {
         }
     }
 
-    /// Can it be deleted without losing something that the hub needs?
+    /// Returns whether the segment can be deleted without losing something that the hub needs.
     fn is_safe(&self, segment: &Segment) -> bool {
         segment.acked || !self.acked_by_hub
     }
 
-    /// Does the footage of this ledger stay here unless it is requested?
+    /// Returns whether the footage of this ledger stays at the site unless it is requested.
     pub fn stays_at_site(&self, ledger: &LedgerId) -> bool {
         self.withheld.replicate(&ledger.stream).stays_at_site()
     }
 
-    /// Is this under a hold?
+    /// Returns whether a hold keeps any of this camera's footage of `time`.
     pub fn keeps(&self, now: Option<TrustedTime>, camera: &CameraKey, time: TimeRange) -> bool {
         self.holds.iter().any(|hold| hold.keeps(now, camera, time))
     }
 
-    /// The same for footage that may have [another time](Footage::other_time).
+    /// Returns whether a hold keeps footage under its stored time or under its [other time](Footage::other_time).
     pub(crate) fn keeps_either(
         &self,
         now: Option<TrustedTime>,
@@ -195,28 +200,28 @@ impl DeletionRules {
     }
 }
 
-/// A segment whose footage is here.
+/// A segment whose footage is in this archive, as a candidate for deletion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Segment {
     pub ledger: LedgerId,
     pub seq: Seq,
-    /// See [`archive::StoredSegment::from`].
+    /// The first of the entries without footage directly before the segment. See [`archive::StoredSegment::from`].
     pub from: Seq,
     pub camera: CameraKey,
     pub time: TimeRange,
-    /// See [`Footage::other_time`].
+    /// The true time of the segment, if its clock was wrong. See [`Footage::other_time`].
     pub other_time: Option<TimeRange>,
     pub bytes: u64,
-    /// Has the hub acknowledged it, or doesn't it need it?
+    /// Whether the hub has acknowledged the segment, or doesn't need it.
     pub acked: bool,
-    /// Its position in the order of deletion.
+    /// The segment's position in the order of deletion.
     pub age: DeletionSortKey,
     pub disk: DiskNumber,
     /// The segment's number, if its file has no entry. Then `seq` and `from` have no meaning.
     pub unindexed: Option<SegmentNumber>,
-    /// Are all older segments of its camera included, on all disks?
+    /// Whether the candidates include all older segments of its camera, on all disks.
     pub in_order: bool,
-    /// Are all older segments on its disk included, of all cameras?
+    /// Whether the candidates include all older segments on its disk, of all cameras.
     pub in_order_on_disk: bool,
 }
 
@@ -225,9 +230,10 @@ pub struct Segment {
 /// then older footage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DeletionSortKey {
-    /// Was it recorded here?
+    /// Whether the segment was recorded here, and not restored from the hub.
     pub own: bool,
-    /// Was it recorded by the current run?
+    /// Whether the current run recorded the segment. At a site, footage from a card or a partner counts too, unless its
+    /// ledger ended before this run began.
     pub current: bool,
     /// The latest end of anything in its ledger up to this segment, so that the order never goes back.
     pub end: UnixMicros,
@@ -237,7 +243,7 @@ pub struct DeletionSortKey {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskFreeSpace {
     pub free_bytes: u64,
-    /// Has the last step freed space on it without reaching the upper watermark?
+    /// Whether the last step freed space on the disk without reaching the upper watermark.
     pub making_room: bool,
 }
 
@@ -246,24 +252,24 @@ pub struct DiskFreeSpace {
 pub struct DiskFreeInodes {
     pub free: u64,
     pub marks: Watermarks,
-    /// Has the last step freed inodes on it without reaching the upper watermark?
+    /// Whether the last step freed inodes on the disk without reaching the upper watermark.
     pub making_room: bool,
 }
 
-/// The current state.
+/// The state of the disks and cameras for which a step is planned.
 #[derive(Clone, Debug)]
 pub struct RetentionInputs {
     pub now: Option<TrustedTime>,
-    /// Disks that are in use.
+    /// The free space of each disk that is in use.
     pub disks: BTreeMap<DiskNumber, DiskFreeSpace>,
-    /// Those of them with a limit on the number of files.
+    /// The free inodes of each of those disks that limits the number of files.
     pub inodes: BTreeMap<DiskNumber, DiskFreeInodes>,
-    /// Those of them that have refused a write although they report free space.
+    /// The bytes to delete on each disk that has refused a write although it reports free space.
     pub refused: BTreeMap<DiskNumber, RoomWanted>,
-    /// Bytes stored for each camera.
+    /// The bytes of each camera's footage.
     pub on_disk: BTreeMap<CameraKey, u64>,
-    /// Bytes under holds, for cameras that have any. They don't count towards a camera's limit. `None` if
-    /// it isn't known yet.
+    /// The bytes under holds of each camera that has a hold, or `None` if they aren't known yet. They don't count towards the
+    /// camera's limit.
     pub kept: BTreeMap<CameraKey, Option<u64>>,
 }
 
@@ -278,21 +284,22 @@ pub enum DeletionReason {
     DiskFull,
 }
 
+/// What one step deletes, and the state in which that leaves the disks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeletionPlan {
     /// The segments to delete, in this order.
     pub free: Vec<(Segment, DeletionReason)>,
-    /// Disks on which more space is needed, and may be available.
+    /// The disks on which more space is needed, and may be available.
     pub making_room: BTreeSet<DiskNumber>,
-    /// The same for inodes.
+    /// The disks on which more inodes are needed, and may be available.
     pub freeing_inodes: BTreeSet<DiskNumber>,
-    /// Disks with too few bytes or inodes on which nothing may be deleted.
+    /// The disks with too few bytes or inodes on which nothing may be deleted.
     pub stuck: BTreeSet<DiskNumber>,
-    /// Those of them with too few inodes.
+    /// The disks in `stuck` that have too few inodes.
     pub out_of_inodes: BTreeSet<DiskNumber>,
 }
 
-/// The cause to record in the ledger.
+/// Returns the cause with which the deletion of a segment is recorded in the ledger.
 pub fn tombstone_cause(rules: &DeletionRules, segment: &Segment) -> GapCause {
     if rules.is_safe(segment) { GapCause::Expired } else { GapCause::LostBeforeReplication }
 }
@@ -304,38 +311,42 @@ pub fn plan(
     mut segments: Vec<Segment>,
     most: usize,
 ) -> DeletionPlan {
-    segments.retain(|one| !rules.keeps_either(state.now, &one.camera, one.time, one.other_time));
+    segments
+        .retain(|segment| !rules.keeps_either(state.now, &segment.camera, segment.time, segment.other_time));
     segments.sort_by(|a, b| (a.age, &a.ledger, a.seq).cmp(&(b.age, &b.ledger, b.seq)));
     let mut step = Step { rules, state, freed: vec![None; segments.len()], order: Vec::new(), most };
-    step.too_old(&segments);
-    step.too_much(&segments);
+    step.choose_too_old(&segments);
+    step.choose_over_size_limit(&segments);
     let mut plan = DeletionPlan::default();
     if let Some(marks) = rules.marks {
         for (disk, room) in &state.disks {
             let DiskFreeSpace { free_bytes: free, making_room } = *room;
-            let (more, none) = step.too_full(
+            let (needs_more, is_stuck) = step.choose_for_room(
                 &segments,
                 *disk,
-                Supply { free, marks, making_room, taken_by: |one| one.bytes },
+                DiskResource { free, marks, making_room, used_by: |segment| segment.bytes },
             );
-            plan.making_room.extend(more.then_some(*disk));
-            plan.stuck.extend(none.then_some(*disk));
+            plan.making_room.extend(needs_more.then_some(*disk));
+            plan.stuck.extend(is_stuck.then_some(*disk));
         }
         for (disk, inodes) in &state.inodes {
             let DiskFreeInodes { free, marks, making_room } = *inodes;
-            let (more, none) =
-                step.too_full(&segments, *disk, Supply { free, marks, making_room, taken_by: |_| 1 });
-            plan.freeing_inodes.extend(more.then_some(*disk));
-            plan.out_of_inodes.extend(none.then_some(*disk));
+            let (needs_more, is_stuck) = step.choose_for_room(
+                &segments,
+                *disk,
+                DiskResource { free, marks, making_room, used_by: |_| 1 },
+            );
+            plan.freeing_inodes.extend(needs_more.then_some(*disk));
+            plan.out_of_inodes.extend(is_stuck.then_some(*disk));
         }
         plan.stuck.extend(&plan.out_of_inodes);
     }
     for (disk, wanted) in &state.refused {
         let marks = Watermarks { low: wanted.least, high: wanted.most };
-        step.too_full(
+        step.choose_for_room(
             &segments,
             *disk,
-            Supply { free: 0, marks, making_room: true, taken_by: |one| one.bytes },
+            DiskResource { free: 0, marks, making_room: true, used_by: |segment| segment.bytes },
         );
     }
     let Step { freed, order, .. } = step;
@@ -343,23 +354,29 @@ pub fn plan(
     plan
 }
 
-/// A disk's bytes, or its inodes.
-struct Supply {
+/// A resource of a disk that deleting frees: its bytes or its inodes.
+struct DiskResource {
     free: u64,
     marks: Watermarks,
+    /// Whether deleting has begun, and so goes on up to the upper watermark.
     making_room: bool,
-    taken_by: fn(&Segment) -> u64,
+    /// Returns how much of the resource a segment uses.
+    used_by: fn(&Segment) -> u64,
 }
 
 fn is_copy(segment: &Segment) -> bool {
     segment.ledger.origin.kind() == OriginKind::Partner
 }
 
+/// A step while it is being planned. It refers to segments by their index in the sorted candidates.
 struct Step<'a> {
     rules: &'a DeletionRules,
     state: &'a RetentionInputs,
+    /// For each candidate, the reason for which it is deleted, if it is.
     freed: Vec<Option<DeletionReason>>,
+    /// The candidates that are deleted, in the order in which they were chosen.
     order: Vec<usize>,
+    /// The most segments that the step may delete.
     most: usize,
 }
 
@@ -377,7 +394,8 @@ impl Step<'_> {
         self.rules.judge(segment, camera_bytes, self.state.now)
     }
 
-    fn too_old(&mut self, segments: &[Segment]) {
+    /// Chooses the segments that are beyond their age limit.
+    fn choose_too_old(&mut self, segments: &[Segment]) {
         for (at, segment) in segments.iter().enumerate() {
             if !self.is_full() && self.judge(segment, 0) == Fate::TooOld {
                 self.take(at, DeletionReason::Age);
@@ -385,7 +403,8 @@ impl Step<'_> {
         }
     }
 
-    fn too_much(&mut self, segments: &[Segment]) {
+    /// Chooses segments of the cameras that are beyond their size limit. A pair's limit for a copy is applied first.
+    fn choose_over_size_limit(&mut self, segments: &[Segment]) {
         // Grouped once: a hub has thousands of cameras, each with its candidates.
         let mut by_camera: BTreeMap<&CameraKey, Vec<usize>> = BTreeMap::new();
         for (at, segment) in segments.iter().enumerate() {
@@ -393,7 +412,7 @@ impl Step<'_> {
         }
         let state = self.state;
         for ((camera, on_disk), is_of_pair) in
-            state.on_disk.iter().flat_map(|one| [(one, true), (one, false)])
+            state.on_disk.iter().flat_map(|usage| [(usage, true), (usage, false)])
         {
             // Footage under a hold doesn't count towards the limit: a large hold must not displace new
             // recordings.
@@ -404,12 +423,12 @@ impl Step<'_> {
             let mut left = on_disk.saturating_sub(kept).saturating_sub(freed);
             let has_limit_of_pair = self.rules.of_copy(camera).bytes_max.is_some();
             let may_go = |at: &usize| {
-                let one = &segments[*at];
-                one.in_order
-                    && (has_limit_of_pair && is_copy(one)) == is_of_pair
-                    && self.judge(one, left).is_due()
+                let segment = &segments[*at];
+                segment.in_order
+                    && (has_limit_of_pair && is_copy(segment)) == is_of_pair
+                    && self.judge(segment, left).is_due()
             };
-            for at in self.in_order(segments, own.iter().copied().filter(may_go)) {
+            for at in self.deletable(segments, own.iter().copied().filter(may_go)) {
                 if self.is_full() || !self.judge(&segments[at], left).is_due() {
                     break;
                 }
@@ -419,25 +438,31 @@ impl Step<'_> {
         }
     }
 
-    /// Returns whether more space is needed on the disk in the next step, and whether nothing more can be
-    /// deleted.
-    fn too_full(&mut self, segments: &[Segment], disk: DiskNumber, room: Supply) -> (bool, bool) {
-        let Watermarks { low, high } = room.marks;
-        let here = |one: &Segment| one.disk == disk;
-        let planned = self.order.iter().map(|at| &segments[*at]).filter(|one| here(one));
-        let mut free = room.free.saturating_add(planned.map(room.taken_by).sum());
-        if free >= if room.making_room { high } else { low } {
+    /// Chooses segments of a disk that is short of a resource. Returns whether the next step has to free more of it, and whether
+    /// the disk is stuck: below its lower watermark with nothing that may be deleted.
+    fn choose_for_room(
+        &mut self,
+        segments: &[Segment],
+        disk: DiskNumber,
+        resource: DiskResource,
+    ) -> (bool, bool) {
+        let Watermarks { low, high } = resource.marks;
+        let is_on_disk = |segment: &Segment| segment.disk == disk;
+        let planned = self.order.iter().map(|at| &segments[*at]).filter(|segment| is_on_disk(segment));
+        let mut free = resource.free.saturating_add(planned.map(resource.used_by).sum());
+        let wanted = if resource.making_room { high } else { low };
+        if free >= wanted {
             return (false, false);
         }
-        let mut freed = self.order.iter().any(|at| here(&segments[*at]));
+        let mut has_freed = self.order.iter().any(|at| is_on_disk(&segments[*at]));
         let candidates =
-            (0..segments.len()).filter(|at| here(&segments[*at]) && segments[*at].in_order_on_disk);
-        for at in self.in_order(segments, candidates) {
+            (0..segments.len()).filter(|at| is_on_disk(&segments[*at]) && segments[*at].in_order_on_disk);
+        for at in self.deletable(segments, candidates) {
             let segment = &segments[at];
             if self.rules.unacked == UnackedPolicy::Vaulted && !segment.acked {
                 continue;
             }
-            // Of footage that only exists here, no more than necessary is deleted.
+            // Footage that exists only here is deleted only up to the lower watermark.
             let enough = if self.rules.is_safe(segment) { high } else { low };
             if free >= enough {
                 break;
@@ -445,16 +470,16 @@ impl Step<'_> {
             if self.is_full() {
                 return (true, false);
             }
-            free = free.saturating_add((room.taken_by)(segment));
-            freed = true;
+            free = free.saturating_add((resource.used_by)(segment));
+            has_freed = true;
             self.take(at, DeletionReason::DiskFull);
         }
-        (free < high && freed, free < low && !freed)
+        (free < high && has_freed, free < low && !has_freed)
     }
 
-    /// The candidates that may be deleted for space: acknowledged ones, oldest first. Others are only
-    /// included if no acknowledged ones are left, since the input may be incomplete.
-    fn in_order(&self, segments: &[Segment], candidates: impl Iterator<Item = usize>) -> Vec<usize> {
+    /// Returns the candidates that may be deleted for space: the acknowledged ones, oldest first. Others are only returned if no
+    /// acknowledged ones are left, since the input may be incomplete.
+    fn deletable(&self, segments: &[Segment], candidates: impl Iterator<Item = usize>) -> Vec<usize> {
         let left: Vec<_> = candidates.filter(|at| self.freed[*at].is_none()).collect();
         let acked: Vec<_> = left.iter().copied().filter(|at| self.rules.is_safe(&segments[*at])).collect();
         if !acked.is_empty() || self.rules.unacked == UnackedPolicy::Keep {

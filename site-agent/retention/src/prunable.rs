@@ -5,14 +5,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use archive::{LedgerRecord, PRUNED_RANGES_MAX};
 use wire::clock::TrustedTime;
 use wire::{RangeSet, SiteId, UnixMicros};
-
-use archive::{LedgerRecord, PRUNED_RANGES_MAX};
 
 /// The default of [`PruningRules::margin`].
 pub const PRUNING_MARGIN: Duration = Duration::from_secs(2 * 24 * 3600);
 
+/// The rules for removing entries from the index once their footage is gone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PruningRules {
     /// Entries stay for at least this long after their footage has gone, and about twice as long at most.
@@ -23,11 +23,11 @@ pub struct PruningRules {
 /// The ledgers whose entries stay until the other side has acknowledged them, or a later one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OwedLedgers {
-    /// At a site without a hub.
+    /// No entries are owed, as at a site without a hub.
     None,
-    /// At a site with a hub.
+    /// All entries are owed, as at a site with a hub.
     All,
-    /// At a hub node: what it has written itself for these sites, which another node keeps.
+    /// A hub node owes the ledgers that it has written itself for these sites, which another node keeps.
     WrittenFor(BTreeSet<SiteId>),
 }
 
@@ -43,17 +43,17 @@ impl OwedLedgers {
     }
 }
 
-/// Is it time to prune a ledger by its mark, and to mark it anew?
+/// Returns whether it is time to prune a ledger by its mark, and to mark it anew.
 pub(crate) fn is_due(record: &LedgerRecord, rules: &PruningRules, now: TrustedTime) -> bool {
     let now = now.get();
     match &record.pruning_mark {
-        // One from the future was made by a wrong clock.
+        // A mark from the future was made by a wrong clock.
         Some(mark) => mark.at_us > now.0 || now.since(UnixMicros(mark.at_us)) >= rules.margin,
         None => record.next > 0 && !record.is_wholly_pruned(),
     }
 }
 
-/// What the rule has to know of an entry.
+/// What [`Candidates::judge`] has to know about an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EntryFacts {
     Segment {
@@ -72,27 +72,28 @@ pub(crate) enum EntryFacts {
     },
 }
 
+/// Whether an entry is pruned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Goes,
     Stays,
-    /// So do those that follow, up to the next whose footage is gone.
+    /// The entry stays, and so do those that follow, up to the next whose footage is gone.
     StaysWithFollowing,
 }
 
-/// The entries of a ledger that its record allows to go.
+/// The entries of a ledger that may be pruned, as far as its record tells.
 pub(crate) struct Candidates {
-    /// None goes from this seq on.
+    /// No entry is pruned from this seq on.
     until: u64,
-    /// For longer than the margin, and known to be wherever that matters.
+    /// The entries whose footage has been gone for longer than the margin, and is known to be gone wherever that matters.
     gone: RangeSet,
     pruned: RangeSet,
 }
 
 impl Candidates {
     pub(crate) fn of(record: &LedgerRecord, rules: &PruningRules, now: TrustedTime, has_store: bool) -> Self {
-        let is_ripe = |at: UnixMicros| now.has_reached(at + rules.margin);
-        let mark = record.pruning_mark.as_ref().filter(|mark| is_ripe(UnixMicros(mark.at_us)));
+        let is_past_margin = |at: UnixMicros| now.has_reached(at + rules.margin);
+        let mark = record.pruning_mark.as_ref().filter(|mark| is_past_margin(UnixMicros(mark.at_us)));
         // A quarantined ledger is evidence of what went wrong.
         let mark = mark.filter(|_| record.has_extents() && record.quarantined.is_empty());
         let mut until = mark.map_or(0, |mark| mark.next).min(record.events_indexed);
@@ -111,22 +112,23 @@ impl Candidates {
         Self { until, gone, pruned: record.pruned() }
     }
 
-    /// The first consecutive entries from `from` on that are worth reading.
+    /// Returns the first consecutive entries from `from` on that are worth reading.
     pub(crate) fn next_range(&self, from: u64) -> Option<std::ops::Range<u64>> {
         RangeSet::from(from..self.until.max(from)).difference(&self.pruned).iter().next()
     }
 
-    /// Where to go on after [`Verdict::StaysWithFollowing`].
+    /// Returns the next seq whose footage is gone, or `u64::MAX` if there is none. Reading goes on there after
+    /// [`Verdict::StaysWithFollowing`].
     pub(crate) fn next_gone(&self, after: u64) -> u64 {
         let later = self.gone.iter().find(|range| range.end > after + 1);
         later.map_or(u64::MAX, |range| range.start.max(after + 1))
     }
 
-    /// `follows` says that the entry before it goes too.
+    /// Decides whether the entry `seq` is pruned. `follows` says that the entry before it is pruned in the same step.
     pub(crate) fn judge(&self, seq: u64, facts: EntryFacts, follows: bool) -> Verdict {
         let is_gone = self.gone.contains(seq);
         let adjoins = follows || seq == 0 || self.pruned.contains(seq - 1);
-        let may_begin = adjoins || self.pruned.range_count() < PRUNED_RANGES_MAX;
+        let is_within_range_limit = adjoins || self.pruned.range_count() < PRUNED_RANGES_MAX;
         let goes = match facts {
             EntryFacts::Segment { .. } if !is_gone => return Verdict::StaysWithFollowing,
             EntryFacts::Segment { under_hold, awaits_deletion } => !under_hold && !awaits_deletion,
@@ -144,6 +146,6 @@ impl Candidates {
             EntryFacts::TypedEvent { is_indexed, .. } => !is_indexed,
             EntryFacts::Other { .. } => true,
         };
-        if goes && may_begin { Verdict::Goes } else { Verdict::Stays }
+        if goes && is_within_range_limit { Verdict::Goes } else { Verdict::Stays }
     }
 }

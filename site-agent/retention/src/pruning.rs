@@ -5,6 +5,8 @@
 
 use std::ops::Range;
 
+use archive::extent::ExtentKind;
+use archive::{Archive, ArchiveChange, LedgerRecord, Prunable, Result, span_of};
 use wire::clock::TrustedTime;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
@@ -13,15 +15,13 @@ use wire::{LedgerId, SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::plan::{CameraKey, DeletionRules};
 use super::prunable::{Candidates, EntryFacts, PruningRules, Verdict, is_due};
-use archive::extent::ExtentKind;
-use archive::{Archive, ArchiveChange, LedgerRecord, Prunable, Result, span_of};
 
-/// Read in one step, and pruned in one commit.
+/// The most entries that are read in one step, and pruned in one commit.
 const ENTRIES_PER_STEP: usize = 1024;
-/// The writer declines a step if the ledger changes in the same commit.
+/// How often a step is tried. The archive's writer declines it if the ledger changes in the same commit.
 const ATTEMPTS_MAX: u32 = 8;
 
-/// Does at once what retention does in the background, as if it were `now`. Returns the number of entries that it has pruned.
+/// Prunes at once what retention would prune in the background if it were `now`. Returns the number of pruned entries.
 ///
 /// Unless the margin is zero, footage counts as gone since the first call that found it so. `rules.holds` are respected.
 pub fn prune(archive: &Archive, rules: &DeletionRules, now: TrustedTime) -> Result<u64> {
@@ -35,28 +35,36 @@ pub fn prune(archive: &Archive, rules: &DeletionRules, now: TrustedTime) -> Resu
     Ok(sweep.pruned)
 }
 
+/// The inputs of a step of pruning.
 pub(crate) struct PruningContext<'a> {
     pub(crate) archive: &'a Archive,
-    /// With the holds.
+    /// The rules for deletion, including the current holds.
     pub(crate) rules: &'a DeletionRules,
     pub(crate) pruning: &'a PruningRules,
     pub(crate) now: TrustedTime,
 }
 
+/// The progress of a round of pruning through the ledgers that are due.
 #[derive(Default)]
 pub(crate) struct PruningSweep {
+    /// The ledgers that this round has yet to finish.
     left: Vec<Position>,
+    /// The number of entries that were pruned in all rounds.
     pruned: u64,
 }
 
+/// How far a ledger has been pruned in this round.
 struct Position {
     ledger: LedgerId,
+    /// The seq at which the next step begins.
     from: u64,
+    /// How often in a row the writer has declined that step.
     declined: u32,
 }
 
 impl PruningSweep {
-    /// Makes one commit at most. Returns false at the end of a round. A ledger that fails waits for its next mark.
+    /// Prunes some entries of one ledger, in one commit at most. Returns false at the end of a round. A ledger that fails waits for
+    /// its next mark.
     pub(crate) fn step(&mut self, context: &PruningContext<'_>) -> Result<bool> {
         let PruningContext { archive, pruning, now, .. } = *context;
         if self.left.is_empty() {
@@ -79,9 +87,10 @@ impl PruningSweep {
         has_more.map(|_| !self.left.is_empty())
     }
 
-    /// Returns false if nothing is left of the ledger.
+    /// Prunes the next entries of a ledger. Returns false if this round has nothing more to do for that ledger.
     fn advance(&mut self, context: &PruningContext<'_>, position: &mut Position) -> Result<bool> {
-        let (archive, ledger) = (context.archive, &position.ledger);
+        let archive = context.archive;
+        let ledger = &position.ledger;
         let Some(record) = archive.ledger(ledger) else { return Ok(false) };
         let site = record.site()?;
         if archive.has_store() && !archive.may_prune_stored(&site)? {
@@ -92,7 +101,8 @@ impl PruningSweep {
         let camera = CameraKey::of(&site, ledger);
         let mut reader = FactsReader { context, ledger, camera, deleted_until: None };
         let (prunable, next) = reader.collect(&candidates, range)?;
-        let (seqs, numbers): (_, Vec<_>) = (prunable.seqs(), prunable.numbers().collect());
+        let seqs = prunable.seqs();
+        let numbers: Vec<_> = prunable.numbers().collect();
         if !seqs.is_empty() {
             archive.submit_blocking(ArchiveChange::Prune { ledger: ledger.clone(), prunable })?;
             if !archive.is_pruned(ledger, Seq(seqs.start)) {
@@ -103,24 +113,29 @@ impl PruningSweep {
             self.pruned += seqs.end - seqs.start;
             archive.remove_passed_folders(ledger, &numbers)?;
         }
-        (position.from, position.declined) = (next, 0);
+        position.from = next;
+        position.declined = 0;
         Ok(true)
     }
 }
 
+/// Reads the entries of one ledger, and finds their [`EntryFacts`].
 struct FactsReader<'a> {
     context: &'a PruningContext<'a>,
     ledger: &'a LedgerId,
     camera: CameraKey,
-    /// Once it was needed.
+    /// The end of the latest footage of the stream that retention has deleted here. It is `None` until it is first needed.
     deleted_until: Option<UnixMicros>,
 }
 
 impl FactsReader<'_> {
-    /// The first consecutive entries that may go, and where to go on.
+    /// Returns the first consecutive entries in `range` that may be pruned, and the seq at which to go on.
     fn collect(&mut self, candidates: &Candidates, range: Range<u64>) -> Result<(Prunable, u64)> {
-        let (archive, ledger) = (self.context.archive, self.ledger);
-        let (mut prunable, mut next, mut read) = (Prunable::new(), range.end, 0);
+        let archive = self.context.archive;
+        let ledger = self.ledger;
+        let mut prunable = Prunable::new();
+        let mut next = range.end;
+        let mut read = 0;
         archive.walk_entries(ledger, range, |seq, head, entry| {
             let so_far = prunable.seqs();
             let follows = !so_far.is_empty();
@@ -164,7 +179,8 @@ impl FactsReader<'_> {
         })
     }
 
-    /// Is this time beyond the camera's age limit, or before footage that retention has deleted here?
+    /// Returns whether `end` is beyond the camera's age limit, or before footage that retention has deleted here, in either case by
+    /// at least the margin.
     fn has_expired(&mut self, end: UnixMicros) -> Result<bool> {
         let PruningContext { archive, rules, pruning, now } = *self.context;
         let now = now.get();
@@ -172,14 +188,16 @@ impl FactsReader<'_> {
             return Ok(true);
         }
         if self.deleted_until.is_none() {
-            let (stream, mut until) = (&self.ledger.stream, UnixMicros::MIN);
+            let stream = &self.ledger.stream;
+            let mut until = UnixMicros::MIN;
             for (_, extent) in archive.extents((&self.camera.site, stream), TimeRange::new(end, now))? {
                 let Some(ExtentKind::Deletion(deleted)) = &extent.kind else { continue };
                 // A site deletes what came back from the hub first, however new it is. And what a site has deleted, a
                 // vault may keep for much longer.
-                let of =
+                let record =
                     LedgerId::from_proto(deleted.ledger.as_ref()).ok().and_then(|of| archive.ledger(&of));
-                let is_gone_here = of.is_some_and(|of| !of.restored && is_gone(&of, &deleted.seqs));
+                let is_gone_here =
+                    record.is_some_and(|record| !record.restored && is_gone(&record, &deleted.seqs));
                 if is_gone_here && deleted.cause() == GapCause::Expired && extent.end() <= now {
                     until = until.max(extent.end());
                 }
@@ -190,10 +208,11 @@ impl FactsReader<'_> {
     }
 }
 
-/// Is no footage of these entries left, here or at another node?
+/// Returns whether no footage of these entries is left, here or at another node.
 fn is_gone(record: &LedgerRecord, seqs: &[proto::Range]) -> bool {
     let gone = record.gone().difference(&record.elsewhere());
-    // Of a stream that stays at its site, a vault holds the entries between the segments. A range ends with a segment.
+    // If a stream stays at its site, the entries between its segments are still present in a vault. So only the last entry of
+    // each range is checked then, which is a segment.
     let has_no_footage =
         record.bytes == 0 && record.damaged_ranges.is_empty() && record.at_other_nodes.is_empty();
     let first = |seqs: &proto::Range| if has_no_footage { seqs.end.saturating_sub(1) } else { seqs.start };

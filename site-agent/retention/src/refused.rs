@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use super::plan::{DeletionPlan, DeletionReason, RoomWanted, Segment, Watermarks};
 use archive::refusals::DiskSizes;
 use archive::{Archive, DiskNumber};
+
+use super::plan::{DeletionPlan, DeletionReason, RoomWanted, Segment, Watermarks};
 
 /// Returns what is to be deleted on each disk with a pending refusal. `stored` is the footage on all disks.
 pub(crate) fn wanted(
@@ -27,7 +28,7 @@ pub(crate) fn wanted(
         .collect()
 }
 
-/// Adds up the largest candidate of each stream.
+/// Returns the size of one segment of each stream on the disk, by adding up the largest candidate of each.
 fn round_on(disk: DiskNumber, candidates: &[Segment]) -> u64 {
     let mut largest = BTreeMap::new();
     for segment in candidates.iter().filter(|segment| segment.disk == disk) {
@@ -43,14 +44,17 @@ pub(crate) fn planned(
     plan: &DeletionPlan,
 ) -> Vec<(DiskNumber, u64)> {
     let on = |disk: DiskNumber| {
-        let for_room =
-            plan.free.iter().filter(|(one, why)| one.disk == disk && *why == DeletionReason::DiskFull);
+        let for_room = plan
+            .free
+            .iter()
+            .filter(|(segment, why)| segment.disk == disk && *why == DeletionReason::DiskFull);
         for_room.map(|(segment, _)| segment.bytes).sum()
     };
     wanted.keys().map(|disk| (*disk, on(*disk))).collect()
 }
 
-/// Call it once the files are gone, so that it also answers the refusals that came meanwhile.
+/// Tells each disk how many bytes were deleted for its refusal. Call it once the files are gone, so that it also answers the
+/// refusals that came meanwhile.
 pub(crate) fn note_deleted(archive: &Archive, deleted: &[(DiskNumber, u64)]) {
     for (number, bytes) in deleted {
         if let Some(disk) = archive.disks().get(*number) {

@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
+use archive::settings::defaults;
 use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Integer, Number};
 
 use crate::plan::{RetentionPolicy, UnackedPolicy, Watermarks};
-use archive::settings::defaults;
 
 const MB: u64 = 1_000_000;
 const DAY_S: f64 = 86_400.0;
 
-/// The limits in a section. Missing keys are taken from `otherwise`. `None` if both are missing.
+/// Checks the keys `keep_days_max` and `keep_gb_max` of a section, and returns their limits. A missing key is taken from
+/// `otherwise`. Returns `None` if both are missing.
 pub fn retention_policy(
     section: &str,
     (days, gb): (Option<Number>, Option<Number>),
@@ -28,7 +29,7 @@ pub fn retention_policy(
     Some(RetentionPolicy { age_max: age.or(otherwise.age_max), bytes_max: bytes.or(otherwise.bytes_max) })
 }
 
-/// The watermarks for free space. The upper one is twice the configured one.
+/// Checks `archive.free_low_mb`, and returns the watermarks for free space. The upper one is twice the configured one.
 pub fn watermarks(low: Option<Integer>, check: &mut Validator) -> Watermarks {
     let low = check.integer("archive.free_low_mb", low, defaults::FREE_LOW_MB, defaults::FREE_MB_RANGE);
     let low = low.saturating_mul(MB);

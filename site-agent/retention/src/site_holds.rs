@@ -21,63 +21,66 @@ use crate::Holds;
 use crate::plan::Hold;
 
 const FILE: &str = "holds.json";
-/// Followed by the site's name and `.json`.
+/// The start of the name of a file with the holds on a partner's copy. The site's name and `.json` follow.
 const PARTNER_FILE: &str = "holds-of-";
 /// The highest number of holds from other histories. If there are more, those that expire first are
 /// dropped, which is logged.
 const LEFT_MAX: usize = 1024;
 
-/// The holds of a site.
+/// The holds that the hub has sent for one site, and the file in which they are stored.
 #[derive(Debug)]
 pub struct SiteHolds {
     stored: StateFile<File>,
     site: SiteId,
     /// The configured address of the hub. Another address means another hub.
     hub: String,
-    obeyed: Arc<Holds>,
-    /// The footage is the copy that this machine keeps as the site's partner.
+    /// The holds that retention respects, to which these are passed on.
+    enforced: Arc<Holds>,
+    /// Whether the footage is the copy that this machine keeps as the site's partner.
     is_copy: bool,
     /// Serializes updates.
-    turn: Mutex<()>,
-    /// Only locked for short times, because heartbeats read it.
+    update_lock: Mutex<()>,
+    /// The current state. It is only locked for short times, because heartbeats read it.
     inner: Mutex<Inner>,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
     file: File,
-    /// Is this content on disk?
+    /// Whether `file` is on disk.
     synced: bool,
     /// Why the file could not be read or written.
     trouble: Option<String>,
-    /// The file was unreadable: nothing may be deleted until the hub has sent its holds again.
-    all: bool,
+    /// Whether the file was unreadable. Nothing may be deleted then until the hub has sent its holds again.
+    is_unreadable: bool,
 }
 
 /// The content of the file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct File {
+    /// The address of the hub that sent `holds`.
     hub: String,
+    /// With `salt`, this identifies the history that `holds` are from. `revision` is their version within it.
     generation: u64,
     salt: u64,
     revision: u64,
-    /// Has the hub sent any holds yet?
+    /// Whether the hub has sent its holds yet.
     told: bool,
     holds: Vec<AgentHold>,
-    /// Holds from other histories.
+    /// The holds that are left from other histories.
     left: Vec<AgentHold>,
 }
 
 impl VersionedState for File {}
 
 impl SiteHolds {
-    /// Loads the stored holds and passes them to retention through `obeyed`. If the file can't be read,
+    /// Loads the stored holds and passes them to retention through `enforced`. If the file can't be read,
     /// nothing is deleted until the hub has sent its holds again.
-    pub fn load(dir: &Path, site: &SiteId, hub: &str, obeyed: Arc<Holds>) -> Self {
-        Self::open(dir.join(FILE), site, hub, obeyed, false)
+    pub fn load(dir: &Path, site: &SiteId, hub: &str, enforced: Arc<Holds>) -> Self {
+        Self::open(dir.join(FILE), site, hub, enforced, false)
     }
 
-    fn open(path: PathBuf, site: &SiteId, hub: &str, obeyed: Arc<Holds>, is_copy: bool) -> Self {
+    fn open(path: PathBuf, site: &SiteId, hub: &str, enforced: Arc<Holds>, is_copy: bool) -> Self {
         let stored = StateFile::<File>::new(path);
         let inner = match stored.load() {
             Ok(None) => Inner::default(),
@@ -88,20 +91,20 @@ impl SiteHolds {
                 tracing::error!(target: "archive::holds", %path, %error, "can't read the stored holds: nothing is deleted until the hub has sent its holds again");
                 let why =
                     format!("{path}: {error}; nothing is deleted until the hub has sent its holds again");
-                Inner { trouble: Some(why), all: true, ..Inner::default() }
+                Inner { trouble: Some(why), is_unreadable: true, ..Inner::default() }
             }
         };
-        let kept = Self {
+        let loaded = Self {
             stored,
             site: site.clone(),
             hub: hub.to_owned(),
-            obeyed,
+            enforced,
             is_copy,
-            turn: Mutex::default(),
+            update_lock: Mutex::default(),
             inner: Mutex::new(inner),
         };
-        kept.obey();
-        kept
+        loaded.enforce();
+        loaded
     }
 
     /// Applies and stores holds from the hub. Returns `Ok(true)` if they are new and on disk. Blocks for
@@ -109,16 +112,19 @@ impl SiteHolds {
     /// nevertheless but not confirmed, and the hub's next message tries again.
     pub fn apply_update(&self, update: &proto::Holds) -> io::Result<bool> {
         check_limits(update).map_err(io::Error::other)?;
-        let _turn = self.turn.lock();
-        if !self.note(update) {
+        let _updating = self.update_lock.lock();
+        if !self.take_if_newer(update) {
             return Ok(false);
         }
-        self.obey();
+        self.enforce();
         let file = self.inner.lock().file.clone();
         let written = self.stored.save(&file);
         let mut inner = self.inner.lock();
         match written {
-            Ok(()) => (inner.synced, inner.trouble) = (true, None),
+            Ok(()) => {
+                inner.synced = true;
+                inner.trouble = None;
+            }
             Err(error) => {
                 inner.trouble = Some(format!("can't write {}: {error}", self.stored.path().display()));
                 return Err(error);
@@ -127,23 +133,26 @@ impl SiteHolds {
         Ok(true)
     }
 
-    /// Is there anything to write?
-    fn note(&self, told: &proto::Holds) -> bool {
+    /// Takes the holds of an update into memory, if they are newer. Returns whether the file has to be written.
+    fn take_if_newer(&self, update: &proto::Holds) -> bool {
         let mut inner = self.inner.lock();
-        if !inner.file.told || version(told) > inner.file.order() {
-            let file = inner.file.clone().told(told, &self.hub);
-            (inner.file, inner.synced, inner.all) = (file, false, false);
+        if !inner.file.told || version(update) > inner.file.order() {
+            let file = inner.file.clone().updated(update, &self.hub);
+            inner.file = file;
+            inner.synced = false;
+            inner.is_unreadable = false;
         }
         !inner.synced
     }
 
-    /// Identifies the stored holds to the hub. `None` before the hub has sent any.
+    /// Returns the digest that identifies the stored holds to the hub. It is `None` before the hub has sent any, and while the
+    /// latest aren't on disk.
     pub fn confirmed_digest(&self) -> Option<Digest> {
         let inner = self.inner.lock();
         (inner.synced && inner.file.told).then(|| Digest::of(&inner.file.to_proto()))
     }
 
-    /// It leaves out the holds of requests for approval.
+    /// Returns the holds for the site's status, without the holds of requests for approval.
     pub fn status(&self) -> AgentHolds {
         let inner = self.inner.lock();
         let listed = |holds: &[AgentHold]| {
@@ -159,21 +168,23 @@ impl SiteHolds {
         }
     }
 
-    fn obey(&self) {
-        let (file, all) = {
-            let inner = self.inner.lock();
-            (inner.file.clone(), inner.all.then(|| inner.trouble.clone().unwrap_or_default()))
-        };
-        if let Some(why) = all {
+    /// Passes the holds to retention. If the file was unreadable, it keeps all of the site's footage from being deleted instead.
+    /// Blocks until the current step of retention has ended.
+    fn enforce(&self) {
+        let inner = self.inner.lock();
+        let file = inner.file.clone();
+        let read_error = inner.is_unreadable.then(|| inner.trouble.clone().unwrap_or_default());
+        drop(inner);
+        if let Some(why) = read_error {
             let reason = format!("the holds are unknown: {why}");
             if !self.is_copy {
-                return self.obeyed.suspend(reason);
+                return self.enforced.suspend(reason);
             }
             // The machine's own footage can still be deleted.
             let site = self.site.clone();
             let everything =
                 Hold { site, cameras: [].into(), time: TimeRange::ALL, until: UnixMicros::MAX, reason };
-            return self.obeyed.set_for_copy(&self.site, vec![everything]);
+            return self.enforced.set_for_copy(&self.site, vec![everything]);
         }
         let hold = |row: AgentHold| Hold {
             site: self.site.clone(),
@@ -183,7 +194,7 @@ impl SiteHolds {
             reason: row.reason,
         };
         let holds = file.holds.into_iter().chain(file.left).map(hold).collect();
-        if self.is_copy { self.obeyed.set_for_copy(&self.site, holds) } else { self.obeyed.set(holds) }
+        if self.is_copy { self.enforced.set_for_copy(&self.site, holds) } else { self.enforced.set(holds) }
     }
 }
 
@@ -193,54 +204,58 @@ impl SiteHolds {
 pub struct PartnerHolds {
     dir: PathBuf,
     hub: String,
-    obeyed: Arc<Holds>,
+    enforced: Arc<Holds>,
     sites: Mutex<BTreeMap<SiteId, Arc<SiteHolds>>>,
 }
 
 impl PartnerHolds {
     /// Passes all stored holds to retention. Where they can't be read, the site's whole copy is kept until the hub has sent
     /// them again.
-    pub fn load(dir: &Path, hub: &str, obeyed: Arc<Holds>) -> Self {
-        let all = Self { dir: dir.to_owned(), hub: hub.to_owned(), obeyed, sites: Mutex::default() };
+    pub fn load(dir: &Path, hub: &str, enforced: Arc<Holds>) -> Self {
+        let loaded = Self { dir: dir.to_owned(), hub: hub.to_owned(), enforced, sites: Mutex::default() };
         for file in fs::read_dir(dir).into_iter().flatten().flatten() {
             let name = file.file_name();
             let site = name.to_str().and_then(|name| name.strip_prefix(PARTNER_FILE)?.strip_suffix(".json"));
             if let Some(site) = site.and_then(|site| SiteId::new(site).ok()) {
-                all.of(&site);
+                loaded.of(&site);
             }
         }
-        all
+        loaded
     }
 
-    /// Like [`SiteHolds::apply_update`].
+    /// Applies and stores the holds on one site's copy, as [`SiteHolds::apply_update`] does.
     pub fn apply_update(&self, site: &SiteId, update: &proto::Holds) -> io::Result<bool> {
         self.of(site).apply_update(update)
     }
 
+    /// Returns the [`SiteHolds::confirmed_digest`] of one site's copy.
     pub fn confirmed_digest(&self, site: &SiteId) -> Option<Digest> {
         self.sites.lock().get(site)?.confirmed_digest()
     }
 
+    /// Returns the holds on a site's copy. The first call loads them and passes them to retention.
     fn of(&self, site: &SiteId) -> Arc<SiteHolds> {
         if let Some(known) = self.sites.lock().get(site) {
             return known.clone();
         }
-        // Without the lock, since this waits for retention, and heartbeats must not.
+        // The lock isn't taken meanwhile, since loading waits for retention, and heartbeats must not.
         let path = self.dir.join(format!("{PARTNER_FILE}{site}.json"));
-        let loaded = SiteHolds::open(path, site, &self.hub, self.obeyed.clone(), true);
+        let loaded = SiteHolds::open(path, site, &self.hub, self.enforced.clone(), true);
         self.sites.lock().entry(site.clone()).or_insert(Arc::new(loaded)).clone()
     }
 }
 
 impl File {
+    /// Returns the version of the holds, which can be compared with the [`version`] of a message.
     fn order(&self) -> (u64, u64, u64) {
         (self.generation, self.salt, self.revision)
     }
 
-    /// Applies a newer message. A message of the same history replaces all its holds.
-    fn told(self, told: &proto::Holds, hub: &str) -> Self {
-        let holds: Vec<_> = told.holds.iter().cloned().map(AgentHold::from).collect();
-        let same_history = !self.told || (self.generation, self.salt) == (told.generation, told.salt);
+    /// Returns the content after a newer message. A message replaces all holds of its own history, and those of another history
+    /// move to `left`.
+    fn updated(self, update: &proto::Holds, hub: &str) -> Self {
+        let holds: Vec<_> = update.holds.iter().cloned().map(AgentHold::from).collect();
+        let same_history = !self.told || (self.generation, self.salt) == (update.generation, update.salt);
         let mut left = self.left;
         if !same_history {
             left.extend(self.holds);
@@ -257,11 +272,11 @@ impl File {
             );
             left.truncate(LEFT_MAX);
         }
-        let (generation, salt, revision) = version(told);
+        let (generation, salt, revision) = version(update);
         Self { hub: hub.to_owned(), generation, salt, revision, told: true, holds, left }
     }
 
-    /// A different hub has a new history.
+    /// Returns the content for a different hub. That has a new history, so all holds move to `left`.
     fn of_another_hub(self) -> Self {
         let left = self.left.into_iter().chain(self.holds).collect();
         Self { left, ..Self::default() }

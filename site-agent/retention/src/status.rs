@@ -7,6 +7,7 @@ use wire::UnixMicros;
 use wire::clock::witnesses::ClockDoubt;
 use wire::proto::GapCause;
 
+/// What retention has found and deleted. Its thread writes it, and status pages and metrics read it.
 #[derive(Debug, Default)]
 pub struct RetentionStatus {
     shown: Mutex<Retention>,
@@ -16,25 +17,30 @@ pub struct RetentionStatus {
 pub(crate) struct StepFindings {
     pub(crate) free_bytes: u64,
     pub(crate) ballast_bytes: u64,
+    /// Whether all disks are full, and nothing may or can be deleted.
     pub(crate) stuck: bool,
     /// Whether all disks go on refusing writes although they report free space.
     pub(crate) is_refused: bool,
     pub(crate) out_of_inodes: bool,
+    /// The number of holds in force.
     pub(crate) holds: usize,
-    /// See [`Retention::oldest_us`].
+    /// The time before which the disks have no footage. See [`Retention::oldest_us`].
     pub(crate) oldest: Option<UnixMicros>,
+    /// The bytes under holds, or `None` until they have been measured.
     pub(crate) kept_bytes: Option<u64>,
+    /// Why deletion is suspended, if it is.
     pub(crate) unknown: Option<String>,
     /// A message about files that can't be deleted.
     pub(crate) undeletable: Option<String>,
 }
 
 impl RetentionStatus {
+    /// Returns the current status, including any doubt about the clock.
     pub fn snapshot(&self) -> Retention {
         let mut shown = self.shown.lock().clone();
         if let Some(doubt) = wire::clock::doubt() {
             shown.clock_in_doubt = true;
-            // The others end by themselves, unless this is a hub node that other clocks contradict.
+            // A doubt that ends by itself needs no operator. That of a hub node which other clocks contradict does.
             let needs_operator = match doubt {
                 ClockDoubt::NoMajority { .. } => false,
                 ClockDoubt::Unconfirmed(_) => wire::clock::vouched().is_none(),
@@ -57,7 +63,7 @@ impl RetentionStatus {
         shown.unreached = unreached;
     }
 
-    /// The metrics that sites and hubs share.
+    /// Writes the metrics that sites and hubs share.
     pub fn encode_metrics(&self, metrics: &mut Encoder) {
         let shown = self.snapshot();
         metrics
@@ -85,10 +91,12 @@ impl RetentionStatus {
         metrics.gauge("holdfast_holds_bytes", "Bytes kept by holds.").value(bytes);
     }
 
-    pub(crate) fn record_step(&self, looked: StepFindings) {
+    /// Shows the findings of a step, and logs an error when retention becomes stuck.
+    pub(crate) fn record_step(&self, findings: StepFindings) {
         let mut shown = self.shown.lock();
-        (shown.holds, shown.kept_bytes) = (looked.holds as u64, looked.kept_bytes);
-        shown.oldest_us = looked.oldest;
+        shown.holds = findings.holds as u64;
+        shown.kept_bytes = findings.kept_bytes;
+        shown.oldest_us = findings.oldest;
         let StepFindings {
             free_bytes,
             ballast_bytes,
@@ -98,11 +106,11 @@ impl RetentionStatus {
             unknown,
             undeletable,
             ..
-        } = looked;
+        } = findings;
         shown.suspended = unknown.is_some();
-        let full_of = held_space_note(&shown);
+        let holds_note = held_space_note(&shown);
         if stuck && !shown.stuck {
-            let holds = full_of.as_deref();
+            let holds = holds_note.as_deref();
             tracing::error!(
                 target: "archive::retention::status",
                 free_bytes,
@@ -112,19 +120,22 @@ impl RetentionStatus {
                 "the disk is almost full, and no footage is eligible for deletion: free up disk space"
             );
         }
-        (shown.free_bytes, shown.ballast_bytes, shown.stuck) = (free_bytes, ballast_bytes, stuck);
+        shown.free_bytes = free_bytes;
+        shown.ballast_bytes = ballast_bytes;
+        shown.stuck = stuck;
         shown.detail = if stuck {
             let lack = if out_of_inodes { "running out of inodes" } else { "getting full" };
             let full = match is_refused {
                 true => format!("the disk is full: {}", Disk::REFUSES),
                 false => format!("the disk is {lack}, and nothing may be deleted"),
             };
-            full_of.map_or(full.clone(), |holds| format!("{full}: {holds}"))
+            holds_note.map_or(full.clone(), |holds| format!("{full}: {holds}"))
         } else {
             unknown.map(|why| format!("nothing is deleted: {why}")).or(undeletable).unwrap_or_default()
         };
     }
 
+    /// Counts segments that were deleted.
     pub(crate) fn freed(&self, segments: usize, bytes: u64, cause: GapCause) {
         let mut shown = self.shown.lock();
         shown.freed_segments += segments as u64;
@@ -134,6 +145,7 @@ impl RetentionStatus {
         }
     }
 
+    /// Shows the error with which a step has failed.
     pub(crate) fn failed(&self, error: &archive::ArchiveError) {
         let mut shown = self.shown.lock();
         shown.stuck |= error.is_out_of_space();
@@ -141,7 +153,7 @@ impl RetentionStatus {
     }
 }
 
-/// How much of the disk is used by holds, if any.
+/// Returns a note on how much of the disk holds use, or `None` if they use nothing.
 pub(crate) fn held_space_note(shown: &Retention) -> Option<String> {
     let see = "see `holdfast hold list`";
     match shown.kept_bytes {
@@ -154,8 +166,9 @@ pub(crate) fn held_space_note(shown: &Retention) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use archive::ArchiveError;
+
+    use super::*;
 
     #[test]
     fn a_disk_that_is_too_full_to_record_a_deletion_is_stuck() {

@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
-use wire::proto::entry::Kind;
-use wire::{RangeSet, ReplicationMode, SegmentNumber, Seq, TimeRange};
-
-use super::plan::{Hold, RetentionPolicy, UnackedPolicy, Watermarks};
-use super::*;
 use archive::fixtures::{append, check, gap, ledger, open_ledger, record, segment, site};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{ClockStep, VaultArchive, VaultChange, layout, read_counts};
 use timeline::coverage::SpanKind;
 use timeline::{TimelineContext, timeline};
+use wire::proto::entry::Kind;
+use wire::{RangeSet, ReplicationMode, SegmentNumber, Seq, TimeRange};
+
+use super::plan::{Hold, RetentionPolicy, UnackedPolicy, Watermarks};
+use super::*;
 
 /// The run that goes on; 1, 2, … ended.
 pub(crate) const RUN: u8 = 9;
@@ -21,7 +21,7 @@ pub(crate) fn now(at_s: i64) -> Now {
     Now { wall, trusted: Some(TrustedTime::assumed(wall)) }
 }
 
-pub(crate) fn keeper(archive: &Archive, rules: DeletionRules) -> RetentionWorker {
+pub(crate) fn new_worker(archive: &Archive, rules: DeletionRules) -> RetentionWorker {
     let holds = Arc::new(Holds::default());
     holds.set(rules.holds.clone());
     let writer = TombstoneDestination::Run(ledger(RUN).origin);
@@ -57,7 +57,7 @@ fn bytes_of(archive: &Archive) -> u64 {
     archive.ledgers().iter().map(|(_, record)| record.bytes).sum()
 }
 
-fn files(dir: &Path) -> usize {
+pub(super) fn files(dir: &Path) -> usize {
     layout::list_files(&dir.join("media")).unwrap().len()
 }
 
@@ -88,11 +88,11 @@ fn acked_footage_is_deleted_first_and_the_timeline_shows_the_cause() {
     ack(&archive, RUN, 2..4);
     let before = bytes_of(&archive);
     let size = before / 6; // about
-    let mut keeper = keeper(&archive, for_room(1_000_000, 2 * size));
-    assert_eq!(keeper.step(&now(100), &[(0, 1_000_000)].into()).unwrap(), 0, "there is room");
-    assert_eq!(keeper.step(&now(100), &[(0, 999_999)].into()).unwrap(), 2, "all that is acked");
+    let mut worker = new_worker(&archive, for_room(1_000_000, 2 * size));
+    assert_eq!(worker.step(&now(100), &[(0, 1_000_000)].into()).unwrap(), 0, "there is room");
+    assert_eq!(worker.step(&now(100), &[(0, 999_999)].into()).unwrap(), 2, "all that is acked");
     assert_eq!(
-        keeper.step(&now(100), &[(0, 999_999 - size)].into()).unwrap(),
+        worker.step(&now(100), &[(0, 999_999 - size)].into()).unwrap(),
         2,
         "and as much of the rest as must be"
     );
@@ -101,7 +101,7 @@ fn acked_footage_is_deleted_first_and_the_timeline_shows_the_cause() {
     let causes: Vec<_> = (0..6).map(|n| cause_at(&archive, 10 * n + 1)).collect();
     let (lost, expired) = (Some(GapCause::LostBeforeReplication), Some(GapCause::Expired));
     assert_eq!(causes, [lost, lost, expired, expired, None, None]);
-    let shown = keeper.status.snapshot();
+    let shown = worker.status.snapshot();
     assert_eq!(
         (shown.freed_segments, shown.lost_segments, shown.freed_bytes),
         (4, 2, before - bytes_of(&archive))
@@ -109,7 +109,7 @@ fn acked_footage_is_deleted_first_and_the_timeline_shows_the_cause() {
 
     let known = archive.ledger(&ledger(RUN)).unwrap();
     assert_eq!((known.gone(), known.next()), (RangeSet::from(0..4), Seq(8)), "two entries say it");
-    drop((keeper, archive));
+    drop((worker, archive));
     let report = check(dir.path());
     assert!(report.ok, "{:?}", report.bad);
     assert_eq!((report.segments, report.without_bytes, report.orphans), (2, 4, 0));
@@ -122,22 +122,23 @@ fn acked_footage_is_deleted_first_and_the_timeline_shows_the_cause() {
 fn having_nothing_to_free_is_reported_and_clears_itself() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 1);
-    let mut keeper = keeper(&archive, DeletionRules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1) });
-    assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 0);
-    assert!(keeper.status.snapshot().stuck);
+    let mut worker =
+        new_worker(&archive, DeletionRules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1) });
+    assert_eq!(worker.step(&now(100), &[(0, 999)].into()).unwrap(), 0);
+    assert!(worker.status.snapshot().stuck);
     ack(&archive, RUN, 0..1);
-    assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
-    assert_eq!(keeper.step(&now(100), &[(0, 2000)].into()).unwrap(), 0);
-    assert!(!keeper.status.snapshot().stuck);
+    assert_eq!(worker.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
+    assert_eq!(worker.step(&now(100), &[(0, 2000)].into()).unwrap(), 0);
+    assert!(!worker.status.snapshot().stuck);
 }
 
 /// A disk that reports this much, whatever it refuses.
 const REPORTED_FREE: u64 = 8 << 30;
 
 /// Returns how many segments are deleted for one refusal.
-fn refuse(keeper: &mut RetentionWorker, at: std::time::Instant) -> usize {
-    keeper.archive.disk_space().refusals().note_refusal(at);
-    let step = || keeper.step(&now(1000), &[(0, REPORTED_FREE)].into()).unwrap();
+fn refuse(worker: &mut RetentionWorker, at: std::time::Instant) -> usize {
+    worker.archive.disk_space().refusals().note_refusal(at);
+    let step = || worker.step(&now(1000), &[(0, REPORTED_FREE)].into()).unwrap();
     std::iter::repeat_with(step).take_while(|deleted| *deleted > 0).sum()
 }
 
@@ -147,22 +148,22 @@ fn a_disk_that_refuses_despite_free_space_costs_a_few_segments_by_the_usual_rule
     let archive = recorded(dir.path(), RUN, 20);
     ack(&archive, RUN, 0..1);
     ack(&archive, RUN, 5..20);
-    let mut keeper = keeper(&archive, for_room(2 << 30, 2 << 30));
+    let mut worker = new_worker(&archive, for_room(2 << 30, 2 << 30));
     let start = wire::clock::now();
-    assert!((1..=2).contains(&refuse(&mut keeper, start)));
+    assert!((1..=2).contains(&refuse(&mut worker, start)));
     assert_eq!(cause_at(&archive, 1), Some(GapCause::Expired));
     for seconds in 1..20 {
-        refuse(&mut keeper, start + Duration::from_secs(seconds));
+        refuse(&mut worker, start + Duration::from_secs(seconds));
     }
     assert!((15..=16).contains(&files(dir.path())), "{}", files(dir.path()));
-    let shown = keeper.status.snapshot();
+    let shown = worker.status.snapshot();
     assert_eq!(shown.lost_segments, 0, "what the hub lacks goes last");
     assert!(shown.stuck && shown.detail.contains("although it reports free space"), "{shown:?}");
 
     record(&archive, &ledger(RUN), 20);
-    keeper.step(&now(1000), &[(0, REPORTED_FREE)].into()).unwrap();
-    assert!(!keeper.status.snapshot().stuck);
-    assert!(refuse(&mut keeper, start + Duration::from_secs(20)) > 0);
+    worker.step(&now(1000), &[(0, REPORTED_FREE)].into()).unwrap();
+    assert!(!worker.status.snapshot().stuck);
+    assert!(refuse(&mut worker, start + Duration::from_secs(20)) > 0);
 }
 
 #[test]
@@ -170,11 +171,11 @@ fn a_refusal_deletes_nothing_that_has_to_be_kept() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 3);
     let rules = DeletionRules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1000) };
-    assert_eq!(refuse(&mut keeper(&archive, rules.clone()), wire::clock::now()), 0);
+    assert_eq!(refuse(&mut new_worker(&archive, rules.clone()), wire::clock::now()), 0);
     ack(&archive, RUN, 0..3);
-    let mut keeper = keeper(&archive, rules);
-    keeper.settings.holds = Arc::new(Holds::unknown("they are not loaded"));
-    assert_eq!(refuse(&mut keeper, wire::clock::now()), 0);
+    let mut worker = new_worker(&archive, rules);
+    worker.settings.holds = Arc::new(Holds::unknown("they are not loaded"));
+    assert_eq!(refuse(&mut worker, wire::clock::now()), 0);
 }
 
 /// Between the entry and the deleting of files, and between that and the rows, a crash is mended by the next step.
@@ -203,7 +204,7 @@ fn a_crash_leaves_files_that_the_next_step_deletes() {
     assert_eq!(archive.delete_freed_files(2).unwrap(), 2);
     drop(archive);
     let archive = Archive::open(dir.path()).unwrap();
-    keeper(&archive, DeletionRules::default()).step(&now(1), &[(0, 0)].into()).unwrap();
+    new_worker(&archive, DeletionRules::default()).step(&now(1), &[(0, 0)].into()).unwrap();
     assert_eq!(files(dir.path()), 1);
     assert_eq!(archive.delete_freed_files(9).unwrap(), 0);
     drop(archive);
@@ -218,9 +219,9 @@ fn footage_of_a_removed_camera_expires_too() {
     append(&archive, &ledger(1), gap(35_000_000, 40_000_000), None).unwrap();
     archive.submit_blocking(ArchiveChange::End { ledger: ledger(1) }).unwrap();
     let policy = RetentionPolicy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
-    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
-    assert_eq!(keeper.step(&now(90), &[(0, 0)].into()).unwrap(), 3);
-    assert_eq!(keeper.step(&now(95), &[(0, 0)].into()).unwrap(), 1);
+    let mut worker = new_worker(&archive, DeletionRules { policy, ..DeletionRules::default() });
+    assert_eq!(worker.step(&now(90), &[(0, 0)].into()).unwrap(), 3);
+    assert_eq!(worker.step(&now(95), &[(0, 0)].into()).unwrap(), 1);
     assert_eq!((files(dir.path()), bytes_of(&archive)), (0, 0));
     assert!(!dir.path().join("media/shop-1/till-1/main").join(ledger(1).origin.to_string()).exists());
     assert_eq!(cause_at(&archive, 1), Some(GapCause::Expired));
@@ -246,8 +247,8 @@ fn a_cameras_limits_apply_although_another_keeps_older_footage() {
             record(&archive, &door, number);
         }
         let cameras = [(CameraKey::of(&site(), &door), policy)].into();
-        let mut keeper = keeper(&archive, DeletionRules { cameras, ..DeletionRules::default() });
-        while keeper.step(&now(400), &[(0, 0)].into()).unwrap() > 0 {}
+        let mut worker = new_worker(&archive, DeletionRules { cameras, ..DeletionRules::default() });
+        while worker.step(&now(400), &[(0, 0)].into()).unwrap() > 0 {}
         assert_eq!(archive.ledger(&door).unwrap().gone(), RangeSet::from(0..30), "{policy:?}");
         assert!(archive.ledger(&ledger(RUN)).unwrap().gone().is_empty());
     }
@@ -258,25 +259,12 @@ fn only_the_trusted_time_deletes_by_age() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 4);
     let policy = RetentionPolicy { age_max: Some(Duration::from_secs(86_400)), bytes_max: None };
-    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
+    let mut worker = new_worker(&archive, DeletionRules { policy, ..DeletionRules::default() });
     let (ahead, behind) = (now(365 * 86_400).wall, now(-365 * 86_400).wall);
     for trusted in [None, now(60).trusted] {
-        assert_eq!(keeper.step(&Now { wall: ahead, trusted }, &[(0, 0)].into()).unwrap(), 0);
+        assert_eq!(worker.step(&Now { wall: ahead, trusted }, &[(0, 0)].into()).unwrap(), 0);
     }
-    assert_eq!(keeper.step(&Now { wall: behind, ..now(90_000) }, &[(0, 0)].into()).unwrap(), 4);
-}
-
-#[test]
-fn a_hold_prevents_deletion_until_it_expires() {
-    let dir = tempfile::tempdir().unwrap();
-    let archive = recorded(dir.path(), RUN, 30);
-    let rules = DeletionRules { holds: vec![hold(0, 201)], acked_by_hub: false, ..for_room(u64::MAX - 1, 1) };
-    let mut keeper = keeper(&archive, rules);
-    while keeper.step(&now(4000), &[(0, 0)].into()).unwrap() > 0 {}
-    assert_eq!(archive.ledger(&ledger(RUN)).unwrap().gone(), RangeSet::from(21..30), "all that is not held");
-    assert!(keeper.status.snapshot().stuck);
-    while keeper.step(&now(5001), &[(0, 0)].into()).unwrap() > 0 {}
-    assert_eq!(files(dir.path()), 0);
+    assert_eq!(worker.step(&Now { wall: behind, ..now(90_000) }, &[(0, 0)].into()).unwrap(), 4);
 }
 
 /// Windows or not: what goes is the oldest, over all ledgers.
@@ -302,11 +290,12 @@ fn the_oldest_segments_across_all_ledgers_are_deleted_first() {
         archive.entry(&ledger(*run), seq_of(*number, *run)).unwrap().unwrap().segment().unwrap().bytes
     };
     let enough: u64 = expected[..70].iter().map(bytes).sum();
-    let mut keeper = keeper(&archive, DeletionRules { acked_by_hub: false, ..for_room(1000, enough - 1) });
+    let mut worker =
+        new_worker(&archive, DeletionRules { acked_by_hub: false, ..for_room(1000, enough - 1) });
     let before = bytes_of(&archive);
     let (mut freed, mut steps) = (0, 0);
     loop {
-        let more = keeper.step(&now(100_000), &[(0, 999 + before - bytes_of(&archive))].into()).unwrap();
+        let more = worker.step(&now(100_000), &[(0, 999 + before - bytes_of(&archive))].into()).unwrap();
         if more == 0 {
             break;
         }
@@ -314,8 +303,8 @@ fn the_oldest_segments_across_all_ledgers_are_deleted_first() {
     }
     assert_eq!(freed, 70, "not more than is needed, in {steps} steps");
     for (at, (number, run)) in expected.into_iter().enumerate() {
-        let held = archive.is_present(&ledger(run), seq_of(number, run));
-        assert_eq!(held, at >= 70, "run {run}, segment {number}, the {at}th in age");
+        let is_present = archive.is_present(&ledger(run), seq_of(number, run));
+        assert_eq!(is_present, at >= 70, "run {run}, segment {number}, the {at}th in age");
     }
 }
 
@@ -326,18 +315,18 @@ fn footage_around_an_event_is_deleted_after_the_rest_and_counts_as_lost() {
     let policy = wire::StreamPolicy { replicate: ReplicationMode::Events, ..wire::StreamPolicy::default() };
     let withheld = [(ledger(RUN).stream, policy)].into_iter().collect();
     let mut rules = DeletionRules { unacked: UnackedPolicy::Free, withheld, ..for_room(1000, 1) };
-    let mut keeper = keeper(&archive, rules.clone());
-    assert_eq!(keeper.step(&now(99), &[(0, u64::MAX / 2)].into()).unwrap(), 0);
+    let mut worker = new_worker(&archive, rules.clone());
+    assert_eq!(worker.step(&now(99), &[(0, u64::MAX / 2)].into()).unwrap(), 0);
     // The event arrives late, when the ledger was surveyed already.
     let first = archive.seq_of(&ledger(RUN), SegmentNumber(0)).unwrap().unwrap();
     rules.owed.insert(&ledger(RUN), first.0..first.0 + 1);
-    keeper.settings.rules = Arc::new(move || rules.clone());
+    worker.settings.rules = Arc::new(move || rules.clone());
     for second in [100, 101] {
-        assert_eq!(keeper.step(&now(second), &[(0, 999)].into()).unwrap(), 1);
+        assert_eq!(worker.step(&now(second), &[(0, 999)].into()).unwrap(), 1);
         assert!(archive.is_present(&ledger(RUN), first));
     }
-    assert_eq!(keeper.status.snapshot().lost_segments, 0);
-    assert_eq!(keeper.step(&now(102), &[(0, 999)].into()).unwrap(), 1);
+    assert_eq!(worker.status.snapshot().lost_segments, 0);
+    assert_eq!(worker.step(&now(102), &[(0, 999)].into()).unwrap(), 1);
     assert_eq!(cause_at(&archive, 1), Some(GapCause::LostBeforeReplication));
 }
 
@@ -350,17 +339,17 @@ fn footage_not_due_for_replication_expires_without_counting_as_lost() {
         let withheld = [(ledger(RUN).stream, policy)].into_iter().collect();
         // Also where what the hub waits for is kept: it waits for nothing here, and recording goes on.
         let rules = DeletionRules { unacked: UnackedPolicy::Keep, withheld, ..for_room(1000, 1) };
-        let mut keeper = keeper(&archive, rules);
-        assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
+        let mut worker = new_worker(&archive, rules);
+        assert_eq!(worker.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
         assert_eq!(cause_at(&archive, 1), Some(GapCause::Expired), "{replicate:?}");
-        assert_eq!(keeper.status.snapshot().lost_segments, 0);
+        assert_eq!(worker.status.snapshot().lost_segments, 0);
         // Other rules take effect with the next step.
-        keeper.settings.rules =
+        worker.settings.rules =
             Arc::new(|| DeletionRules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1) });
-        assert_eq!(keeper.step(&now(101), &[(0, 999)].into()).unwrap(), 0);
-        keeper.settings.rules =
+        assert_eq!(worker.step(&now(101), &[(0, 999)].into()).unwrap(), 0);
+        worker.settings.rules =
             Arc::new(|| DeletionRules { unacked: UnackedPolicy::Free, ..for_room(1000, 1) });
-        assert_eq!(keeper.step(&now(102), &[(0, 999)].into()).unwrap(), 1);
+        assert_eq!(worker.step(&now(102), &[(0, 999)].into()).unwrap(), 1);
         assert_eq!(cause_at(&archive, 11), Some(GapCause::LostBeforeReplication), "{replicate:?}");
     }
 }
@@ -369,8 +358,8 @@ fn footage_not_due_for_replication_expires_without_counting_as_lost() {
 fn tombstones_tell_the_vault_which_footage_will_not_arrive() {
     let (source, vault) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let archive = recorded(source.path(), RUN, 3);
-    let mut keeper = keeper(&archive, DeletionRules { acked_by_hub: true, ..for_room(1000, 1) });
-    assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
+    let mut worker = new_worker(&archive, DeletionRules { acked_by_hub: true, ..for_room(1000, 1) });
+    assert_eq!(worker.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
     let vault = VaultArchive::open(vault.path()).unwrap();
     open_ledger(&vault, &ledger(RUN));
     let entries = archive.entries(&ledger(RUN), 0..4).unwrap();
@@ -389,12 +378,12 @@ fn tombstones_tell_the_vault_which_footage_will_not_arrive() {
     assert_eq!(cause_at(&vault, 1), None);
 }
 
-fn second(at: i64) -> UnixMicros {
+pub(super) fn second(at: i64) -> UnixMicros {
     UnixMicros(at * 1_000_000)
 }
 
 /// Keeps what was recorded in these seconds, until 5000 s.
-fn hold(from_s: i64, to_s: i64) -> Hold {
+pub(super) fn hold(from_s: i64, to_s: i64) -> Hold {
     Hold {
         site: site(),
         cameras: [ledger(1).stream.camera().to_owned()].into(),
@@ -404,84 +393,8 @@ fn hold(from_s: i64, to_s: i64) -> Hold {
     }
 }
 
-fn segment_bytes(archive: &Archive, seq: u64) -> u64 {
+pub(super) fn segment_bytes(archive: &Archive, seq: u64) -> u64 {
     archive.entry(&ledger(RUN), Seq(seq)).unwrap().unwrap().segment().unwrap().bytes
-}
-
-#[test]
-fn held_footage_does_not_count_towards_the_camera_limit() {
-    let dir = tempfile::tempdir().unwrap();
-    let archive = recorded(dir.path(), RUN, 10);
-    let most = (7..10).map(|seq| segment_bytes(&archive, seq)).sum();
-    let held = (0..4).map(|seq| segment_bytes(&archive, seq)).sum();
-    let policy = RetentionPolicy { bytes_max: Some(most), age_max: None };
-    let mut keeper =
-        keeper(&archive, DeletionRules { policy, holds: vec![hold(0, 31)], ..DeletionRules::default() });
-    // How much is held is measured beside; till then nothing goes.
-    let patience = wire::clock::now() + Duration::from_secs(60);
-    loop {
-        let freed = keeper.step(&now(4000), &[(0, u64::MAX)].into()).unwrap();
-        if keeper.status.snapshot().kept_bytes.is_some() {
-            break;
-        }
-        assert_eq!(freed, 0);
-        assert!(wire::clock::now() < patience, "it is never measured");
-        std::thread::yield_now();
-    }
-    assert_eq!(keeper.status.snapshot().kept_bytes, Some(held));
-    while keeper.step(&now(4000), &[(0, u64::MAX)].into()).unwrap() > 0 {}
-    assert_eq!(archive.ledger(&ledger(RUN)).unwrap().gone(), RangeSet::from(4..7));
-}
-
-#[test]
-fn nothing_is_deleted_until_the_holds_are_known() {
-    let dir = tempfile::tempdir().unwrap();
-    let archive = recorded(dir.path(), RUN, 4);
-    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
-    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
-    keeper.settings.holds.suspend("nobody has told".into());
-    assert_eq!(keeper.step(&now(4000), &[(0, 0)].into()).unwrap(), 0);
-    assert!(keeper.status.snapshot().detail.contains("nobody has told"));
-    keeper.settings.holds.set_suspended(vec![hold(0, 11)], "a person is to look".into());
-    assert_eq!(keeper.step(&now(4000), &[(0, 0)].into()).unwrap(), 0, "known, and suspended");
-    assert!(keeper.status.snapshot().suspended);
-    keeper.settings.holds.set(vec![hold(0, 11)]);
-    assert_eq!(keeper.step(&now(4000), &[(0, 0)].into()).unwrap(), 2);
-    assert!(!keeper.status.snapshot().suspended);
-    assert_eq!(archive.ledger(&ledger(RUN)).unwrap().gone(), RangeSet::from(2..4));
-}
-
-/// A clock that jumps past the end of a hold ends nothing; nor does what is acked meanwhile make it look away.
-#[test]
-fn a_jump_of_the_clock_ends_no_hold() {
-    let dir = tempfile::tempdir().unwrap();
-    let archive = recorded(dir.path(), RUN, 12);
-    let rules = DeletionRules { holds: vec![hold(0, 91)], ..for_room(1000, u64::MAX - 2000) };
-    let mut keeper = keeper(&archive, rules);
-    let jumped = Now { wall: second(9000), trusted: None };
-    ack(&archive, RUN, 0..5);
-    while keeper.step(&jumped, &[(0, 0)].into()).unwrap() > 0 {}
-    ack(&archive, RUN, 0..12);
-    while keeper.step(&jumped, &[(0, 0)].into()).unwrap() > 0 {}
-    assert_eq!(archive.ledger(&ledger(RUN)).unwrap().gone(), RangeSet::from(10..12));
-    while keeper.step(&now(5001), &[(0, 0)].into()).unwrap() > 0 {}
-    assert_eq!(files(dir.path()), 0, "it was, by a clock that goes on as it should");
-}
-
-/// A hold can be confirmed as soon as it is set: not even a step in progress frees its footage.
-#[test]
-fn a_hold_is_obeyed_once_it_is_set() {
-    let dir = tempfile::tempdir().unwrap();
-    let archive = recorded(dir.path(), RUN, 200);
-    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
-    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
-    let holds = keeper.settings.holds.clone();
-    let stepping =
-        std::thread::spawn(move || while keeper.step(&now(4000), &[(0, 0)].into()).unwrap() > 0 {});
-    holds.set(vec![hold(0, 100_000)]);
-    let held = archive.ledger(&ledger(RUN)).unwrap().present();
-    stepping.join().unwrap();
-    assert_eq!(archive.ledger(&ledger(RUN)).unwrap().present(), held);
 }
 
 #[test]
@@ -544,7 +457,7 @@ fn after_index_loss_old_unindexed_files_are_deleted_before_new_footage() {
     for number in 12..15 {
         record(&archive, &ledger(RUN), number);
     }
-    let held = || {
+    let on_disk = || {
         let names = layout::list_files(&dir.path().join("media")).unwrap();
         let mut numbers: Vec<_> = names
             .iter()
@@ -555,17 +468,17 @@ fn after_index_loss_old_unindexed_files_are_deleted_before_new_footage() {
         numbers
     };
     let rules = DeletionRules { holds: vec![hold(0, 11)], ..for_room(1000, 1) };
-    let mut keeper = keeper(&archive, rules);
+    let mut worker = new_worker(&archive, rules);
     // Each step makes room for less than a segment.
     for freed in 1..=10 {
-        assert_eq!(keeper.step(&now(200), &[(0, 999)].into()).unwrap(), 1);
+        assert_eq!(worker.step(&now(200), &[(0, 999)].into()).unwrap(), 1);
         // Two are held.
-        assert_eq!(held(), [0, 1].into_iter().chain(freed + 2..15).collect::<Vec<_>>());
+        assert_eq!(on_disk(), [0, 1].into_iter().chain(freed + 2..15).collect::<Vec<_>>());
     }
-    assert_eq!(keeper.step(&now(200), &[(0, 999)].into()).unwrap(), 1);
-    assert_eq!(held(), [0, 1, 13, 14], "the next oldest has an entry");
+    assert_eq!(worker.step(&now(200), &[(0, 999)].into()).unwrap(), 1);
+    assert_eq!(on_disk(), [0, 1, 13, 14], "the next oldest has an entry");
     assert_eq!(cause_at(&archive, 23), Some(GapCause::LostBeforeReplication));
-    assert_eq!(keeper.status.snapshot().lost_segments, 11);
+    assert_eq!(worker.status.snapshot().lost_segments, 11);
     // The remaining files are recovered as usual.
     assert_eq!(archive.recover_unindexed_files(&site(), false).unwrap(), 2);
     assert_eq!(cause_at(&archive, 1), None);
@@ -584,12 +497,12 @@ fn camera_limits_apply_without_an_index() {
         record(&archive, &ledger(RUN), number);
     }
     let policy = RetentionPolicy { age_max: None, bytes_max: Some(5 * size + size / 2) };
-    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
-    while keeper.step(&now(200), &[(0, 0)].into()).unwrap() > 0 {}
+    let mut worker = new_worker(&archive, DeletionRules { policy, ..DeletionRules::default() });
+    while worker.step(&now(200), &[(0, 0)].into()).unwrap() > 0 {}
     assert_eq!(files(dir.path()), 5);
     // Entries that come back change nothing.
     assert_eq!(archive.recover_unindexed_files(&site(), false).unwrap(), 2);
-    assert_eq!(keeper.step(&now(200), &[(0, 0)].into()).unwrap(), 0);
+    assert_eq!(worker.step(&now(200), &[(0, 0)].into()).unwrap(), 0);
 }
 
 /// A file that can't be deleted, here since it is a folder, must not keep all others.
@@ -601,12 +514,12 @@ fn a_file_that_cannot_be_deleted_stops_nothing() {
     std::fs::remove_file(&stubborn).unwrap();
     std::fs::create_dir(&stubborn).unwrap();
     let policy = RetentionPolicy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
-    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
-    assert_eq!(keeper.step(&now(80), &[(0, 0)].into()).unwrap(), 2);
-    assert_eq!(keeper.step(&now(90), &[(0, 0)].into()).unwrap(), 1);
+    let mut worker = new_worker(&archive, DeletionRules { policy, ..DeletionRules::default() });
+    assert_eq!(worker.step(&now(80), &[(0, 0)].into()).unwrap(), 2);
+    assert_eq!(worker.step(&now(90), &[(0, 0)].into()).unwrap(), 1);
     assert_eq!(files(dir.path()), 0, "both others are deleted");
-    keeper.step(&now(91), &[(0, 0)].into()).unwrap();
-    let detail = keeper.status.snapshot().detail;
+    worker.step(&now(91), &[(0, 0)].into()).unwrap();
+    let detail = worker.status.snapshot().detail;
     assert!(detail.contains("can't delete") && detail.contains("000000000.mp4"), "{detail}");
 }
 
@@ -621,8 +534,8 @@ fn a_step_reads_what_changed_and_not_all_ledgers() {
             record(&archive, &ledger(run), number);
         }
     }
-    let mut keeper = keeper(&archive, for_room(1000, 1));
-    let mut step = |free| read_counts::measure(|| keeper.step(&now(100), &[(0, free)].into()).unwrap());
+    let mut worker = new_worker(&archive, for_room(1000, 1));
+    let mut step = |free| read_counts::measure(|| worker.step(&now(100), &[(0, free)].into()).unwrap());
     let (_, first) = step(1000);
     assert!(first.records >= 50 && first.rows >= 150, "{first:?}");
     let (freed, idle) = step(1000);
@@ -645,7 +558,7 @@ fn footage_recorded_with_a_reset_clock_does_not_expire_early() {
     let kind = Kind::Event(step.to_event(at));
     archive.submit_blocking(ArchiveChange::Append { ledger: ledger(RUN), at, kind, file: None }).unwrap();
     let policy = RetentionPolicy { age_max: Some(Duration::from_secs(30 * 86_400)), bytes_max: None };
-    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
-    assert_eq!(keeper.step(&now(today + 29 * DAY), &[(0, 0)].into()).unwrap(), 0);
-    assert_eq!(keeper.step(&now(today + 31 * DAY), &[(0, 0)].into()).unwrap(), 4);
+    let mut worker = new_worker(&archive, DeletionRules { policy, ..DeletionRules::default() });
+    assert_eq!(worker.step(&now(today + 29 * DAY), &[(0, 0)].into()).unwrap(), 0);
+    assert_eq!(worker.step(&now(today + 31 * DAY), &[(0, 0)].into()).unwrap(), 4);
 }

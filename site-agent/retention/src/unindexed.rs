@@ -8,117 +8,121 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use archive::segment_files::{self, SegmentFile};
+use archive::{ArchiveChange, DiskNumber, Result, layout};
 use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, TimeRange, UnixMicros, proto};
 
 use super::RetentionWorker;
-use super::context::{SurveyContext, Window};
+use super::context::{SurveyContext, UNACKED, Window};
 use super::file_sizes::FileSizes;
 use super::plan::{self, CameraKey, DeletionSortKey, Segment};
-use archive::segment_files::{self, SegmentFile};
-use archive::{ArchiveChange, DiskNumber, Result, layout};
 
-/// Files per ledger and disk.
+/// How many files of each ledger on each disk are read at a time.
 const WINDOW: usize = 4;
 
-/// The oldest of these files.
+/// The oldest files without entries, as candidates for deletion.
 #[derive(Default)]
 pub(crate) struct Unindexed {
-    /// Have all folders been read? Only done while the index is being rebuilt.
-    looked: bool,
-    ledgers: BTreeMap<(DiskNumber, LedgerId), UnreadLedger>,
+    /// Whether the ledgers on all disks have been listed. That is only done while the index is being rebuilt.
+    is_listed: bool,
+    ledgers: BTreeMap<(DiskNumber, LedgerId), UnindexedLedger>,
     pub(crate) sizes: FileSizes,
 }
 
-/// A ledger with such files on a disk.
-struct UnreadLedger {
+/// A ledger that may have files without entries on a disk.
+struct UnindexedLedger {
     site: SiteId,
+    /// The oldest of those files, or `None` if they have to be read again.
     window: Option<Window>,
-    /// Numbers of files that can't be deleted, because of a hold or an error.
-    passed: RangeSet,
+    /// The numbers of the files that can't be deleted, because of a hold or an error.
+    skipped: RangeSet,
 }
 
 impl Unindexed {
     /// Updates the candidates.
-    pub(crate) fn update(&mut self, look: &SurveyContext<'_>) -> Result<()> {
-        if !look.archive.is_index_lost() {
+    pub(crate) fn update(&mut self, context: &SurveyContext<'_>) -> Result<()> {
+        if !context.archive.is_index_lost() {
             *self = Self::default();
             return Ok(());
         }
-        if !self.looked {
-            for disk in look.disks.iter().filter_map(|disk| look.archive.disks().get(*disk)) {
+        if !self.is_listed {
+            for disk in context.disks.iter().filter_map(|disk| context.archive.disks().get(*disk)) {
                 for (site, ledger) in segment_files::list_ledgers(disk.dir())? {
                     // A running recorder's files have entries.
-                    if look.archive.ledger(&ledger).is_none_or(|record| record.ended) {
+                    if context.archive.ledger(&ledger).is_none_or(|record| record.ended) {
                         self.sizes.add(disk.dir(), &site, &ledger)?;
                     }
-                    let unread = UnreadLedger { site, window: None, passed: RangeSet::new() };
-                    self.ledgers.insert((disk.number(), ledger), unread);
+                    let unindexed = UnindexedLedger { site, window: None, skipped: RangeSet::new() };
+                    self.ledgers.insert((disk.number(), ledger), unindexed);
                 }
             }
-            self.looked = true;
+            self.is_listed = true;
         }
         self.sizes.count_next_folders()?;
-        for ((disk, ledger), unread) in &mut self.ledgers {
-            if unread.window.is_none() {
-                unread.window = Some(read_oldest(look, *disk, ledger, unread)?);
+        for ((disk, ledger), unindexed) in &mut self.ledgers {
+            if unindexed.window.is_none() {
+                unindexed.window = Some(read_oldest(context, *disk, ledger, unindexed)?);
             }
         }
-        self.ledgers
-            .retain(|_, unread| unread.window.as_ref().is_some_and(|window| !window.segments.is_empty()));
+        self.ledgers.retain(|_, unindexed| {
+            unindexed.window.as_ref().is_some_and(|window| !window.segments.is_empty())
+        });
         Ok(())
     }
 
-    /// Entries for some of these files may have arrived.
+    /// Has the files of a ledger read again, since entries for some of them may have arrived.
     pub(crate) fn changed(&mut self, ledger: &LedgerId) {
         let theirs = self.ledgers.iter_mut().filter(|((_, of), _)| of == ledger);
-        theirs.for_each(|(_, unread)| unread.window = None);
+        theirs.for_each(|(_, unindexed)| unindexed.window = None);
     }
 
-    pub(crate) fn windows(&self, disk: DiskNumber, kind: usize) -> impl Iterator<Item = &Window> {
-        // They count as not acknowledged.
-        let of_kind = self.ledgers.iter().filter(move |((on, _), _)| *on == disk && kind == 1);
-        of_kind.filter_map(|(_, unread)| unread.window.as_ref())
+    /// Returns the windows on a disk. Files without entries count as not acknowledged, so there are none unless `ack_index` is
+    /// [`UNACKED`].
+    pub(crate) fn windows(&self, disk: DiskNumber, ack_index: usize) -> impl Iterator<Item = &Window> {
+        let on_disk = self.ledgers.iter().filter(move |((on, _), _)| *on == disk && ack_index == UNACKED);
+        on_disk.filter_map(|(_, unindexed)| unindexed.window.as_ref())
     }
 
-    /// A file was deleted, or could not be: the next one takes its place.
+    /// Notes that a file was deleted, or could not be, so that the next one takes its place.
     fn freed(&mut self, segment: &Segment, deleted: bool) {
         self.sizes.freed(&segment.camera, segment.bytes);
-        if let Some(unread) = self.ledgers.get_mut(&(segment.disk, segment.ledger.clone())) {
-            unread.window = None;
+        if let Some(unindexed) = self.ledgers.get_mut(&(segment.disk, segment.ledger.clone())) {
+            unindexed.window = None;
             if let Some(number) = segment.unindexed.filter(|_| !deleted) {
-                unread.passed.insert_one(number.0);
+                unindexed.skipped.insert_one(number.0);
             }
         }
     }
 }
 
+/// Reads the oldest files of a ledger on a disk that have no entry and are under no hold.
 fn read_oldest(
-    look: &SurveyContext<'_>,
+    context: &SurveyContext<'_>,
     disk: DiskNumber,
     ledger: &LedgerId,
-    unread: &mut UnreadLedger,
+    unindexed: &mut UnindexedLedger,
 ) -> Result<Window> {
-    let Some(dir) = look.archive.disks().get(disk).map(|disk| disk.dir().to_owned()) else {
+    let Some(dir) = context.archive.disks().get(disk).map(|disk| disk.dir().to_owned()) else {
         return Ok(Window::default());
     };
     // The files of a running recorder get their entries soon.
-    if look.archive.ledger(ledger).is_some_and(|record| !record.ended) {
+    if context.archive.ledger(ledger).is_some_and(|record| !record.ended) {
         return Ok(Window::default());
     }
-    let camera = CameraKey::of(&unread.site, ledger);
+    let camera = CameraKey::of(&unindexed.site, ledger);
     let (files, more) = loop {
-        let passed = &unread.passed;
+        let skipped = &unindexed.skipped;
         let wanted = |number: SegmentNumber| {
-            Ok(!passed.contains(number.0) && look.archive.seq_of(ledger, number)?.is_none())
+            Ok(!skipped.contains(number.0) && context.archive.seq_of(ledger, number)?.is_none())
         };
-        let mut files = segment_files::oldest_files(&dir, (&unread.site, ledger), WINDOW, wanted)?;
+        let mut files = segment_files::oldest_files(&dir, (&unindexed.site, ledger), WINDOW, wanted)?;
         let more = files.len() == WINDOW;
-        let kept = |file: &mut SegmentFile| {
-            look.rules.keeps(look.now, &camera, TimeRange::new(file.start, file.end))
+        let is_held = |file: &mut SegmentFile| {
+            context.rules.keeps(context.now, &camera, TimeRange::new(file.start, file.end))
         };
-        let kept: Vec<_> = files.extract_if(.., kept).map(|file| file.number.0).collect();
-        kept.into_iter().for_each(|number| unread.passed.insert_one(number));
+        let held: Vec<_> = files.extract_if(.., is_held).map(|file| file.number.0).collect();
+        held.into_iter().for_each(|number| unindexed.skipped.insert_one(number));
         if !files.is_empty() || !more {
             break (files, more);
         }
@@ -148,11 +152,15 @@ fn read_oldest(
 impl RetentionWorker {
     /// Records the deletion of these files in the current run's ledgers, then deletes them.
     pub(crate) fn free_unindexed(&mut self, segments: &[Segment], at: UnixMicros) -> Result<usize> {
-        let changes = segments.iter().map(|segment| self.gone(segment, at)).collect::<Result<Vec<_>>>()?;
+        let changes = segments
+            .iter()
+            .map(|segment| self.unindexed_tombstone(segment, at))
+            .collect::<Result<Vec<_>>>()?;
         let results = self.archive.submit_all_blocking(changes);
-        let (mut folders, mut freed) = (BTreeSet::new(), 0);
-        for (segment, results) in segments.iter().zip(results) {
-            results?;
+        let mut folders = BTreeSet::new();
+        let mut freed = 0;
+        for (segment, result) in segments.iter().zip(results) {
+            result?;
             let (Some(number), Some(path)) = (segment.unindexed, self.path_of(segment)) else { continue };
             let deleted = self.archive.delete_unindexed(&path, &segment.ledger, number);
             self.survey.unindexed.freed(segment, deleted.is_ok());
@@ -173,9 +181,9 @@ impl RetentionWorker {
         Ok(freed)
     }
 
-    /// The entry that records the deletion. The original entry's number is unknown, so it only contains the
-    /// time.
-    fn gone(&self, segment: &Segment, at: UnixMicros) -> Result<ArchiveChange> {
+    /// Returns the change that records the deletion of a file. The seq of the file's entry is unknown, so the tombstone has only
+    /// its time.
+    fn unindexed_tombstone(&self, segment: &Segment, at: UnixMicros) -> Result<ArchiveChange> {
         let ledger =
             self.settings.writer.ledger_about(&self.archive, &segment.camera.site, &segment.ledger, at)?;
         let end =

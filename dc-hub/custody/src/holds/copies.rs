@@ -6,7 +6,7 @@ use api::status::SingleCopyPeriod;
 use archive::{StoredEntry, UNKNOWN_HOST};
 use decide::control::{ControlState, HoldSpec, HostKind};
 use decide::{HostId, SiteId};
-use retention::{Whereabouts, locate_segments};
+use retention::{SegmentLocation, locate_segments};
 use wire::session::disk_contents::DiskContents;
 use wire::{OriginKind, RangeSet, TimeRange, UnixMicros};
 
@@ -37,7 +37,7 @@ impl HeldFootage {
         let (mut single, mut in_cases) = (RangeSet::new(), None);
         for stream in &streams {
             let (mut at_hub, mut elsewhere) = (RangeSet::new(), RangeSet::new());
-            let visit = |one: &StoredEntry, times: Range<u64>, found: Whereabouts| {
+            let visit = |one: &StoredEntry, times: Range<u64>, found: SegmentLocation| {
                 let is_at_site =
                     found.at_site && has_recorder && !disk.as_ref().is_some_and(|disk| lacks(disk, one));
                 if is_at_site || self.is_at_its_recorder(state, one) {

@@ -1,7 +1,8 @@
 //! Pruned entries between archives: peers, disks that are imported, and the store.
 
-use super::*;
 use archive::{Archive, ArchiveChange, VaultChange};
+
+use super::*;
 
 fn first_pruned(segments: u64) -> PrunedEntries {
     let (archive, _dir) = recorded(segments + 1);

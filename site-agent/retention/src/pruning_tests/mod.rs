@@ -3,16 +3,6 @@ mod receipts;
 
 use std::fs;
 
-use bytes::Bytes;
-use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
-use wire::chain::ChainHead;
-use wire::entry::Entry;
-use wire::proto::entry::Kind;
-use wire::{Seq, TimeRange, proto};
-
-use super::plan::RetentionPolicy;
-use super::*;
 use archive::fixtures::{
     append, append_event, check, event, gap, ledger, open_ledger, record, site, store_unchecked,
 };
@@ -22,9 +12,19 @@ use archive::{
     Archive, ArchiveChange, NextEntries, PRUNED_ENTRIES_MAX, PrunedEntries, RestoredLedger, VaultArchive,
     VaultChange, read_counts,
 };
+use bytes::Bytes;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use timeline::coverage::{CoverageState, Span, SpanKind, SummarySpan, summary};
 use timeline::runs::SiteRunIndex;
 use timeline::{TimelineContext, overview, timeline};
+use wire::chain::ChainHead;
+use wire::entry::Entry;
+use wire::proto::entry::Kind;
+use wire::{Seq, TimeRange, proto};
+
+use super::plan::RetentionPolicy;
+use super::*;
 
 const S: i64 = 1_000_000;
 const DAY_S: i64 = 24 * 3600;

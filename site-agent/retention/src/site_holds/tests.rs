@@ -25,12 +25,12 @@ fn update(generation: u64, revision: u64, ids: &[u64]) -> proto::Holds {
 
 /// A run: what it keeps, and what retention obeys of it (by the ids that are in the ends).
 fn run(dir: &Path, hub: &str) -> (SiteHolds, Arc<Holds>) {
-    let obeyed = Arc::<Holds>::default();
-    (SiteHolds::load(dir, &site(), hub, obeyed.clone()), obeyed)
+    let enforced = Arc::<Holds>::default();
+    (SiteHolds::load(dir, &site(), hub, enforced.clone()), enforced)
 }
 
-fn ids(obeyed: &Holds) -> Vec<i64> {
-    let mut ids: Vec<_> = obeyed.now().iter().map(|hold| hold.until.0 - 1000).collect();
+fn ids(enforced: &Holds) -> Vec<i64> {
+    let mut ids: Vec<_> = enforced.now().iter().map(|hold| hold.until.0 - 1000).collect();
     ids.sort_unstable();
     ids
 }
@@ -38,32 +38,32 @@ fn ids(obeyed: &Holds) -> Vec<i64> {
 #[test]
 fn confirmed_holds_survive_a_restart() {
     let dir = tempfile::tempdir().unwrap();
-    let (kept, obeyed) = run(dir.path(), HUB);
-    assert_eq!((kept.confirmed_digest(), ids(&obeyed)), (None, vec![]));
+    let (kept, enforced) = run(dir.path(), HUB);
+    assert_eq!((kept.confirmed_digest(), ids(&enforced)), (None, vec![]));
     assert!(kept.apply_update(&update(1, 5, &[4, 5])).unwrap());
     assert_eq!(kept.confirmed_digest(), Some(Digest::of(&update(1, 5, &[4, 5]))));
-    assert_eq!(ids(&obeyed), [4, 5]);
-    let (kept, obeyed) = run(dir.path(), HUB);
+    assert_eq!(ids(&enforced), [4, 5]);
+    let (kept, enforced) = run(dir.path(), HUB);
     assert_eq!(kept.confirmed_digest(), Some(Digest::of(&update(1, 5, &[4, 5]))));
-    assert_eq!(ids(&obeyed), [4, 5]);
+    assert_eq!(ids(&enforced), [4, 5]);
 }
 
 #[test]
 fn stale_updates_lift_no_holds_and_newer_ones_do() {
     let dir = tempfile::tempdir().unwrap();
-    let (kept, obeyed) = run(dir.path(), HUB);
+    let (kept, enforced) = run(dir.path(), HUB);
     kept.apply_update(&update(1, 5, &[4, 5])).unwrap();
     assert!(!kept.apply_update(&update(1, 4, &[4])).unwrap());
     assert!(!kept.apply_update(&update(1, 5, &[4, 5])).unwrap());
-    assert_eq!(ids(&obeyed), [4, 5]);
+    assert_eq!(ids(&enforced), [4, 5]);
     assert!(kept.apply_update(&update(1, 6, &[5])).unwrap());
-    assert_eq!(ids(&obeyed), [5]);
+    assert_eq!(ids(&enforced), [5]);
 }
 
 #[test]
 fn a_hub_restored_from_a_backup_or_another_hub_ends_no_hold() {
     let dir = tempfile::tempdir().unwrap();
-    let (kept, obeyed) = run(dir.path(), HUB);
+    let (kept, enforced) = run(dir.path(), HUB);
     kept.apply_update(&update(1, 9, &[4, 9])).unwrap();
     kept.apply_update(&update(2, 4, &[4])).unwrap();
     assert_eq!(
@@ -71,24 +71,24 @@ fn a_hub_restored_from_a_backup_or_another_hub_ends_no_hold() {
         Some(Digest::of(&update(2, 4, &[4]))),
         "what it was told, and no more"
     );
-    assert_eq!(ids(&obeyed), [4, 9], "9 was placed after the backup");
+    assert_eq!(ids(&enforced), [4, 9], "9 was placed after the backup");
     kept.apply_update(&update(2, 5, &[])).unwrap();
-    assert_eq!(ids(&obeyed), [9], "4 was lifted");
-    let (kept, obeyed) = run(dir.path(), "elsewhere.example.test:7443");
-    assert_eq!((kept.confirmed_digest(), ids(&obeyed)), (None, vec![9]));
+    assert_eq!(ids(&enforced), [9], "4 was lifted");
+    let (kept, enforced) = run(dir.path(), "elsewhere.example.test:7443");
+    assert_eq!((kept.confirmed_digest(), ids(&enforced)), (None, vec![9]));
     kept.apply_update(&update(0, 1, &[1])).unwrap();
-    assert_eq!(ids(&obeyed), [1, 9]);
+    assert_eq!(ids(&enforced), [1, 9]);
 }
 
 #[test]
 fn holds_that_cannot_be_saved_are_enforced_but_not_confirmed() {
     let dir = tempfile::tempdir().unwrap();
-    let (kept, obeyed) = run(dir.path(), HUB);
+    let (kept, enforced) = run(dir.path(), HUB);
     kept.apply_update(&update(1, 5, &[5])).unwrap();
     // A folder in its place, with something in it: neither replaced nor deleted.
     std::fs::create_dir_all(dir.path().join("holds.json.new/full")).unwrap();
     assert!(kept.apply_update(&update(1, 6, &[5, 6])).is_err());
-    assert_eq!((kept.confirmed_digest(), ids(&obeyed)), (None, vec![5, 6]));
+    assert_eq!((kept.confirmed_digest(), ids(&enforced)), (None, vec![5, 6]));
     assert!(kept.status().trouble.is_some());
     std::fs::remove_dir_all(dir.path().join("holds.json.new")).unwrap();
     assert!(kept.apply_update(&update(1, 6, &[5, 6])).unwrap(), "told again");
@@ -105,23 +105,25 @@ fn an_unreadable_file_holds_everything_until_the_hub_resends() {
     std::fs::write(&file, &whole[..whole.len() / 2]).unwrap();
     // And still so at the next start: it was not replaced by one that says nothing.
     for _ in 0..2 {
-        let (kept, obeyed) = run(dir.path(), HUB);
-        assert!(obeyed.is_unknown() && kept.confirmed_digest().is_none() && kept.status().trouble.is_some());
+        let (kept, enforced) = run(dir.path(), HUB);
+        assert!(
+            enforced.is_unknown() && kept.confirmed_digest().is_none() && kept.status().trouble.is_some()
+        );
     }
-    let (kept, obeyed) = run(dir.path(), HUB);
+    let (kept, enforced) = run(dir.path(), HUB);
     kept.apply_update(&update(1, 5, &[5])).unwrap();
-    assert_eq!((ids(&obeyed), obeyed.is_unknown()), (vec![5], false));
+    assert_eq!((ids(&enforced), enforced.is_unknown()), (vec![5], false));
     assert!(kept.status().trouble.is_none());
 }
 
 #[test]
 fn an_update_with_too_many_holds_is_rejected_entirely() {
     let dir = tempfile::tempdir().unwrap();
-    let (kept, obeyed) = run(dir.path(), HUB);
+    let (kept, enforced) = run(dir.path(), HUB);
     kept.apply_update(&update(1, 5, &[5])).unwrap();
     let many: Vec<u64> = (0..33).collect();
     assert!(kept.apply_update(&update(1, 6, &many)).is_err());
-    assert_eq!((kept.confirmed_digest(), ids(&obeyed)), (Some(Digest::of(&update(1, 5, &[5]))), vec![5]));
+    assert_eq!((kept.confirmed_digest(), ids(&enforced)), (Some(Digest::of(&update(1, 5, &[5]))), vec![5]));
 }
 
 proptest! {
@@ -132,7 +134,7 @@ proptest! {
         tellings in proptest::collection::vec((0u64..3, 1u64..12, any::<bool>()), 1..20),
     ) {
         let dir = tempfile::tempdir().unwrap();
-        let (mut kept, mut obeyed) = run(dir.path(), HUB);
+        let (mut kept, mut enforced) = run(dir.path(), HUB);
         // Of each history: its newest telling that was taken. A telling of revision r names r and r + 100 * generation.
         let mut newest: Option<(u64, u64)> = None;
         let mut left: std::collections::BTreeSet<u64> = Default::default();
@@ -147,13 +149,13 @@ proptest! {
                 newest = Some((generation, revision));
             }
             if restart {
-                (kept, obeyed) = run(dir.path(), HUB);
+                (kept, enforced) = run(dir.path(), HUB);
             }
             let (generation, revision) = newest.unwrap();
             let now = of(generation, revision);
             prop_assert_eq!(kept.confirmed_digest(), Some(Digest::of(&update(generation, revision, &now))));
             let expected: std::collections::BTreeSet<i64> = left.iter().chain(&now).map(|id| *id as i64).collect();
-            prop_assert_eq!(ids(&obeyed), expected.into_iter().collect::<Vec<_>>());
+            prop_assert_eq!(ids(&enforced), expected.into_iter().collect::<Vec<_>>());
         }
     }
 }
