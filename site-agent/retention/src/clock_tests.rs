@@ -4,14 +4,15 @@ use std::ops::Range;
 
 use archive::fixtures::{append, ledger, open_ledger, record, segment, site};
 use archive::{Archive, ClockConfirmation, OpenSegment, TrueTime};
+use timeline::availability;
 use timeline::coverage::Losses;
 use wire::proto::entry::Kind;
 use wire::proto::{self, ClockSetting};
 use wire::{SegmentNumber, TimeRange, UnixMicros};
 
+use super::RetentionWorker;
 use super::plan::{DeletionRules, Hold, RetentionPolicy};
 use super::tests::{RUN, for_room, new_worker, now};
-use super::{RetentionWorker, availability};
 
 const S: i64 = 1_000_000;
 const AGE: i64 = 1000;

@@ -13,7 +13,6 @@
 //! | `events`, `hidden_events` | removes expired events from the index, and hides them from searches until then |
 //! | `prunable`, `pruning` | decides which entries may leave the index, and removes them |
 //! | `erasure`, `leftovers`, `daily` | removes what is left of expired footage outside its segment files |
-//! | [`availability()`] | how much footage of a range is at the hub, at the site, or gone |
 //! | [`RetentionStatus`], [`settings`] | the status and metrics; the configuration of the limits |
 //!
 //! [`start`] runs the survey and the plan in a thread, every few seconds and immediately when a writer finds no space. It
@@ -22,7 +21,6 @@
 //! The crate doesn't know about cameras or the network; what the hub has acknowledged is stored in the archive.
 //! Its log lines keep the targets `archive::…` that releases had.
 
-mod availability;
 #[cfg(test)]
 mod clock_tests;
 mod context;
@@ -71,7 +69,6 @@ use wire::clock::TrustedTime;
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginId, RangeSet, SiteId, TimeRange, UnixMicros};
 
-pub use availability::{Availability, SegmentLocation, availability, locate_segments};
 pub use daily::DailySchedule;
 pub use emergency_deletions::allows_emergency_deletion;
 pub use erasure::start_erasure;

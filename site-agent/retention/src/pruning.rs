@@ -133,7 +133,7 @@ impl FactsReader<'_> {
     fn collect(&mut self, candidates: &Candidates, range: Range<u64>) -> Result<(Prunable, u64)> {
         let archive = self.context.archive;
         let ledger = self.ledger;
-        let mut prunable = Prunable::new();
+        let mut prunable = Prunable::default();
         let mut next = range.end;
         let mut read = 0;
         archive.walk_entries(ledger, range, |seq, head, entry| {

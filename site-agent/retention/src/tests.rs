@@ -6,7 +6,7 @@ use archive::fixtures::{append, check, gap, ledger, open_ledger, record, segment
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{ClockStep, VaultArchive, VaultChange, layout, read_counts};
 use timeline::coverage::SpanKind;
-use timeline::{TimelineContext, timeline};
+use timeline::{Availability, TimelineContext, availability, timeline};
 use wire::proto::entry::Kind;
 use wire::{RangeSet, ReplicationMode, SegmentNumber, Seq, TimeRange};
 

@@ -50,6 +50,41 @@ fn the_crates_of_the_hubs_third_floor_do_not_use_each_other() {
 }
 
 #[test]
+fn the_sites_crates_use_only_the_floors_below() {
+    let floors = [
+        "archive",
+        "timeline retention scrub events",
+        "sender playback modules",
+        "recorder serve",
+        "provision rtsp",
+    ];
+    let packages = |floors: &[&str]| -> BTreeSet<String> {
+        floors.iter().flat_map(|floor| floor.split(' ')).map(|name| format!("holdfast-{name}")).collect()
+    };
+    for floor in 0..floors.len() {
+        for name in packages(&floors[floor..=floor]) {
+            let used = names(&format!("--package={name} --edges=normal"));
+            assert_eq!(&used & &packages(&floors[floor..]), BTreeSet::from([name]));
+        }
+    }
+}
+
+/// `HOLDFAST_LOG=archive=debug` and scripts that read the log rely on the targets of the releases.
+#[test]
+fn the_crates_that_were_part_of_the_archive_log_under_its_name() {
+    for name in ["retention", "scrub", "timeline"] {
+        for file in std::fs::read_dir(root().join("site-agent").join(name).join("src")).unwrap() {
+            let path = file.unwrap().path();
+            let text = std::fs::read_to_string(&path).unwrap_or_default();
+            for call in text.split("tracing::").skip(1) {
+                let (_, arguments) = call.split_once('(').unwrap();
+                assert!(arguments.trim_start().starts_with("target: \"archive::"), "{}", path.display());
+            }
+        }
+    }
+}
+
+#[test]
 fn an_edit_of_the_hubs_floors_compiles_no_end_to_end_test_again() {
     assert!(!names("--package=holdfast-tests").contains("holdfast-cluster"));
 }

@@ -30,6 +30,21 @@ fn paths_in_the_documents_exist() {
 }
 
 #[test]
+fn the_functions_on_a_frames_way_exist() {
+    let text = std::fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
+    let (_, section) = text.split_once("## A frame's way").unwrap();
+    let steps = section.split("\n## ").next().unwrap().lines().filter(|line| line.contains("` in `"));
+    let mut count = 0;
+    for step in steps {
+        let [.., function, path] = quoted(step).collect::<Vec<_>>()[..] else { panic!("{step}") };
+        let source = std::fs::read_to_string(root().join(path)).unwrap();
+        assert!(source.contains(&format!("fn {function}(")), "{path} has no function {function}");
+        count += 1;
+    }
+    assert!(count >= 12, "only {count} steps were found: are they still recognised?");
+}
+
+#[test]
 fn links_between_the_documents_resolve() {
     let mut count = 0;
     for (page, text) in pages() {

@@ -6,7 +6,7 @@ use api::status::SingleCopyPeriod;
 use archive::{StoredEntry, UNKNOWN_HOST};
 use decide::control::{ControlState, HoldSpec, HostKind};
 use decide::{HostId, SiteId};
-use retention::{SegmentLocation, locate_segments};
+use timeline::{SegmentLocation, locate_segments};
 use wire::session::disk_contents::DiskContents;
 use wire::{OriginKind, RangeSet, TimeRange, UnixMicros};
 
@@ -59,7 +59,7 @@ impl HeldFootage {
             if !only_at_hub.is_empty() {
                 let in_cases = in_cases.get_or_insert_with(|| self.keepers.cases().footage_of(site));
                 let of_camera = in_cases.iter().filter(|(camera, _)| camera == stream.camera());
-                of_camera.for_each(|(_, period)| only_at_hub.remove(micros(period.clone())));
+                of_camera.for_each(|(_, period)| only_at_hub.remove(micros(*period)));
             }
             single = single.union(&only_at_hub);
         }

@@ -9,12 +9,12 @@ use archive::ArchiveReader;
 use archive::unfinished::UnfinishedSegments;
 use decide::control::ControlState;
 use decide::{NodeId, SiteId};
-use retention::{Availability, availability};
 use serve::OtherNodes;
 use timeline::TimelineContext;
 use timeline::coverage::{GapCause, SpanKind, Viewpoint, cause_name};
 use timeline::others::OwnStream;
 use timeline::runs::SiteRunIndex;
+use timeline::{Availability, availability};
 use wire::{StreamId, TimeRange};
 
 use crate::keepers::{Keepers, streams_with_losses};

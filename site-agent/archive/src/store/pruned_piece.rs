@@ -244,7 +244,7 @@ fn extents_max(seqs: Range<u64>) -> usize {
 }
 
 /// Consecutive entries that may be pruned, as read before the change.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Prunable {
     pub(super) entries: Vec<PrunableEntry>,
     extent_bytes: usize,
@@ -259,10 +259,6 @@ pub(super) struct PrunableEntry {
 }
 
 impl Prunable {
-    pub fn new() -> Self {
-        Self { entries: Vec::new(), extent_bytes: 0 }
-    }
-
     /// `head` is the one after the entry.
     pub fn push(&mut self, seq: Seq, head: ChainHead, entry: &Entry) {
         let piece = Piece::of(seq, head, entry);

@@ -160,11 +160,11 @@ impl Task {
             // Otherwise it would be stored again and again.
             _ if self.state.filled.as_ref() == Some(&gap) => {
                 let detail = "footage from the camera's card doesn't close this gap".to_owned();
-                Outcome::Failed(Failure { setback: Setback::Final, period: gap.clone(), detail })
+                Outcome::Failed(Failure { setback: Setback::Final, period: gap, detail })
             }
             (Some(inspection), None) => self.attempt(camera, &client, &inspection, gap).await,
         };
-        self.state.filled = matches!(outcome, Outcome::Filled | Outcome::Interrupted(_)).then(|| gap.clone());
+        self.state.filled = matches!(outcome, Outcome::Filled | Outcome::Interrupted(_)).then_some(gap);
         self.conclude(outcome, camera, gap).await
     }
 
@@ -252,7 +252,7 @@ impl Task {
                     gap_age: age(gap),
                 };
                 let (setback, detail) = (empty.setback(), "the camera's card is empty".to_owned());
-                return Outcome::Failed(Failure { setback, period: gap.clone(), detail });
+                return Outcome::Failed(Failure { setback, period: gap, detail });
             }
             Some(oldest) if oldest.since(gap.start) > OLDEST_ERROR => {
                 return nothing(Setback::Final, TimeRange::new(gap.start, oldest.min(gap.end)));
@@ -296,13 +296,13 @@ impl Task {
             replayed = Replayed::default();
         }
         camera.schedule.iter().for_each(|schedule| replayed.keep_to(schedule, clock_error));
-        let (period, is_cut_short) = (piece.period.clone(), replayed.is_cut_short);
+        let (period, is_cut_short) = (piece.period, replayed.is_cut_short);
         piece.is_continued |= is_cut_short || fetched.is_err();
         let stored = self.with_ledger(move |ledger| store(ledger, piece, &replayed)).await;
         if !live.goes_on().await {
             return Outcome::Disturbed;
         }
-        let failed = |setback, detail| Outcome::Failed(Failure { setback, period: period.clone(), detail });
+        let failed = |setback, detail| Outcome::Failed(Failure { setback, period: period, detail });
         match (stored, fetched) {
             (Err(error), _) => failed(
                 Setback::Unavailable,
@@ -422,7 +422,7 @@ impl Failure {
                 (Setback::Unavailable, unreachable())
             }
         };
-        Self { setback, period: period.clone(), detail }
+        Self { setback, period: period, detail }
     }
 }
 

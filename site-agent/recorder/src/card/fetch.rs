@@ -88,7 +88,7 @@ async fn play_unless_hole(
 /// By its oldest picture, or by its newest ones: the oldest may have been overwritten since the search.
 async fn check_that_it_plays(client: &CardClient, recording: &Card) -> Result<(), CardError> {
     let held = recording.held().unwrap_or_default();
-    match first_picture(client, recording, held.clone()).await {
+    match first_picture(client, recording, held).await {
         Err(error) if error.kind == CardErrorKind::NoPicture => {
             first_picture(client, recording, TimeRange::new(held.end - NEWEST, held.end)).await
         }
@@ -121,7 +121,7 @@ async fn play(
     period: TimeRange,
     replayed: &mut Replayed,
 ) -> Result<(), CardError> {
-    let mut replay = request.client.replay(recording, period.clone()).await?;
+    let mut replay = request.client.replay(recording, period).await?;
     replay.limit_window(request.window_bytes);
     replayed.audio_track = replay.audio().cloned();
     let result = receive(request, &mut replay, replayed).await;

@@ -124,7 +124,7 @@ async fn a_period_is_replayed_with_the_frames_and_times_that_went_out_live() {
     assert!(clock.offset_us.abs_diff(420_000_000) <= clock.error_us && clock.error_us < 250_000, "{clock:?}");
     let (card, period) = filled(&server, &client).await;
     assert!(card.is_recording());
-    let played = play(&client, &card, period.clone(), false).await.unwrap();
+    let played = play(&client, &card, period, false).await.unwrap();
     assert_logged(&server, "video", &played.pictures, period);
     assert_logged(&server, "audio", &played.sounds, period);
 
@@ -168,12 +168,7 @@ async fn a_channel_of_a_recorder_gets_its_own_recording_within_tls() {
     camera.streams[0].url = server.tls_url().unwrap();
     let client = CardClient::of(&camera).unwrap();
     let (card, period) = filled(&server, &client).await;
-    assert_logged(
-        &server,
-        "video",
-        &play(&client, &card, period.clone(), true).await.unwrap().pictures,
-        period,
-    );
+    assert_logged(&server, "video", &play(&client, &card, period, true).await.unwrap().pictures, period);
     assert_eq!(camera.onvif.unwrap().card_endpoint().unwrap().replay.scheme(), "rtsps");
 }
 
@@ -313,12 +308,7 @@ async fn a_gateway_s_filters_pass_what_the_client_sends() {
     let client = through(Some(listed));
     client.compare_clocks().await.unwrap();
     let (card, period) = filled(&server, &client).await;
-    assert_logged(
-        &server,
-        "video",
-        &play(&client, &card, period.clone(), false).await.unwrap().pictures,
-        period,
-    );
+    assert_logged(&server, "video", &play(&client, &card, period, false).await.unwrap().pictures, period);
 }
 
 /// The tests of outages rely on it.

@@ -1,6 +1,7 @@
 //! Pruned entries between archives: peers, disks that are imported, and the store.
 
 use archive::{Archive, ArchiveChange, VaultChange};
+use timeline::availability;
 
 use super::*;
 

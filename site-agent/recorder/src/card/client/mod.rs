@@ -41,7 +41,7 @@ pub struct Card(Found);
 impl Card {
     /// From the oldest picture to the newest, with any pauses between them. `None` if it is empty.
     pub fn held(&self) -> Option<TimeRange> {
-        let all = self.0.recordings.iter().filter_map(|recording| recording.held.clone());
+        let all = self.0.recordings.iter().filter_map(|recording| recording.held);
         all.reduce(TimeRange::hull)
     }
 
@@ -142,7 +142,7 @@ impl CardClient {
             }
         }
         let playing = session.replay(TimeRange::new(period.start, period.end + OVERRUN)).await?;
-        Ok(Replay::new(playing, period.clone(), audio, teardowns.clone()))
+        Ok(Replay::new(playing, period, audio, teardowns.clone()))
     }
 
     fn check_gateway(&self) -> Result<(), CardError> {

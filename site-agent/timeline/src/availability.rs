@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use api::fetches::Amount;
 use archive::{ArchiveReader, LedgerRecord, Result, StoredEntry};
-use timeline::coverage::Losses;
 use wire::proto::Tombstone;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginKind, RangeSet, Seq, SiteId, StreamId, TimeRange};
+
+use crate::coverage::Losses;
 
 /// How far a site's clock may be ahead of ours, with a margin.
 const AHEAD: Duration = Duration::from_secs(12 * 3600);
