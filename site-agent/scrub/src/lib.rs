@@ -163,7 +163,7 @@ impl Scrubber {
         if self.status.set_late(late) && late {
             tracing::warn!(
                 target: "archive::scrub",
-                present,
+                held = present,
                 rate_max,
                 measured,
                 "the scrub can't verify the whole archive within scrub_days: increase that setting"

@@ -13,22 +13,27 @@ impl HeartbeatSender {
     pub(super) async fn keep_holds(&self, worker: &Worker) -> std::convert::Infallible {
         let mut announced = self.announced_holds.subscribe();
         let Some(holds) = self.parts.holds.clone() else { return std::future::pending().await };
-        let mut is_failing = false;
+        let mut failed_revision = None;
         loop {
             let newest = announced.borrow_and_update().clone();
             if let Some(newest) = newest {
                 let revision = newest.revision;
                 let saved = save(holds.clone(), newest, worker).await;
                 if let Err(error) = &saved {
-                    if !is_failing {
+                    if failed_revision != Some(revision) {
                         tracing::error!(%error, revision, "can't save the hub's list of holds; trying again later");
                     }
-                    // The status of the holds names this failure.
+                    // The hub reports holds that a site doesn't confirm.
                     worker.postpone(error);
                 }
-                is_failing = saved.is_err();
+                failed_revision = saved.is_err().then_some(revision);
             }
-            worker.rest_until(announced.changed()).await;
+            // New holds apply at once, also while saving fails.
+            tokio::select! {
+                biased;
+                () = worker.rest_until(std::future::pending::<()>()) => {}
+                _ = announced.changed() => {} // never fails: the sender exists
+            }
         }
     }
 }

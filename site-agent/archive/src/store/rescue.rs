@@ -1,7 +1,7 @@
 //! Enters a vault's files without entries while their site can't be asked for them, and undoes that when it can.
 //!
 //! A *rescued* segment is a whole file in a salvage ledger. The vault signs it, so its proof says that the hub had it and that
-//! the recorder's signature is missing. It plays, is present, stored and expires like any other. When the original entry arrives,
+//! the recorder's signature is missing. It plays, is held, stored and expires like any other. When the original entry arrives,
 //! that gets the file back, and the rescued copy is needless.
 
 use std::path::PathBuf;

@@ -132,6 +132,7 @@ impl<'a> GapExplainer<'a> {
 }
 
 /// Adds to each gap's message why the camera's card couldn't fill it, according to the last of `card_gaps` that overlaps with it.
+/// Footage that has expired is left alone.
 pub(super) fn add_card_details(spans: &mut [Span], card_gaps: &[GapEntry]) {
     for span in spans {
         let SpanKind::Gap { cause, detail } = &mut span.what else { continue };

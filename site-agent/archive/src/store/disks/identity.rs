@@ -127,8 +127,8 @@ mod tests {
     fn a_disk_is_locked_through_a_descriptor_that_nfs_accepts() {
         let dir = tempfile::tempdir().unwrap();
         write(dir.path(), &Identity { archive: new_id(), disk: new_id(), mark: String::new() }).unwrap();
-        let present = pin(dir.path()).unwrap();
-        assert_eq!(present.file.call(|mut file| file.write(&[])).unwrap(), 0);
+        let pinned = pin(dir.path()).unwrap();
+        assert_eq!(pinned.file.call(|mut file| file.write(&[])).unwrap(), 0);
         assert_eq!(pin(dir.path()).err().unwrap(), "another process is using it");
     }
 }

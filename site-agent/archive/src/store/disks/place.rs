@@ -227,7 +227,7 @@ impl Disks {
     ) -> Result<Disk, String> {
         // Another process that uses the disk has locked the current file.
         let there = disk_calls::exists(&place.dir.join(identity::FILE));
-        let present = if there { Some(identity::pin(&place.dir)?) } else { None };
+        let pinned = if there { Some(identity::pin(&place.dir)?) } else { None };
         let before = std::mem::replace(&mut identity.mark, new_id());
         known.dir.clone_from(&place.dir);
         known.marks = [before, identity.mark.clone()].into();
@@ -240,7 +240,7 @@ impl Disks {
         identity::write(&place.dir, &identity)
             .map_err(|error| format!("can't write its {}: {error}", identity::FILE))?;
         let pin = identity::pin(&place.dir)?;
-        drop(present);
+        drop(pinned);
         // From now on, older copies of the disk can be detected.
         known.marks = [identity.mark].into();
         index.put_disk(known.number, &known.row()).map_err(|error| error.to_string())?;
