@@ -65,8 +65,8 @@ fn exported_frames(daemon: &Daemon, camera: &str, period: Period) -> anyhow::Res
     let mut frames = BTreeSet::new();
     let mut left = Period { from: period.from + MARGIN, to: period.to - MARGIN };
     while left.to - left.from > FRAME {
-        let file =
-            ask::get(daemon, &format!("{camera}/export.mp4?tail=1&{}", left.query()))?.succeeded()?.body;
+        // Through the daemon's own client, since a site on a cable serves only HTTPS.
+        let file = daemon.download(&format!("{camera}/export.mp4?tail=1&{}", left.query()))?;
         let end = verify_export(&file[..]).to_us;
         for fragment in read_export_fragments(&file.into())? {
             let fragment = fragment?;
