@@ -209,3 +209,25 @@ fn a_failover_to_a_replica_that_lags_is_noticed_within_a_minute_and_repaired() {
         await_verified(dead, &[]).map(drop)
     });
 }
+
+#[test]
+#[ignore = "long: waits for the second look at recent objects; ops/test.sh --long"]
+fn a_failover_is_noticed_although_the_keeper_comes_back_with_an_empty_vault() {
+    without_caches(3, 1, StoreKind::available(), |cluster, store| {
+        let keeper = &cluster.hubs[cluster.vault_node(0)?];
+        second_in_store(cluster)?;
+        let replica = store.replicate()?;
+        second_in_store(cluster)?;
+        keeper.kill()?;
+        store.fail_over_to(&replica)?;
+        std::fs::remove_dir_all(&keeper.store).and_then(|()| std::fs::create_dir(&keeper.store))?;
+        keeper.start()?;
+        let logs = cluster.hubs.iter().map(|node| cluster.dir().join(format!("logs/{}.log", node.name)));
+        wait_until("another node notices it", NOTICED_WITHIN, || {
+            let has_noticed =
+                |log| std::fs::read_to_string(log).is_ok_and(|log| log.contains("has lost a recent object"));
+            Ok(logs.clone().any(has_noticed))
+        })?;
+        Ok(())
+    });
+}

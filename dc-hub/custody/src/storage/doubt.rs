@@ -93,13 +93,13 @@ pub(super) async fn watch(storage: &Storage, worker: &Worker) {
             looked = None;
         }
         was_failing = is_failing;
-        let kept = BTreeSet::from_iter(storage.kept_sites());
-        for site in kept.difference(&watched_sites) {
+        let sites = sites_to_watch(storage);
+        for site in sites.difference(&watched_sites) {
             if let Err(error) = store.watch_newest(site).await {
                 worker.record_error(error);
             }
         }
-        watched_sites = kept;
+        watched_sites = sites;
         let every = if has_failed { WHILE_FAILING_EVERY } else { LOOK_EVERY };
         if looked.is_none_or(|at| wire::clock::since(at) >= every) {
             look(storage, store).await;
@@ -110,6 +110,17 @@ pub(super) async fn watch(storage: &Storage, worker: &Worker) {
         }
         worker.rest(TICK).await;
     }
+}
+
+/// Returns the sites that this node keeps, and those whose keeper is or has just been away. That one may come back with an empty
+/// disk, and then can't know what it has uploaded.
+fn sites_to_watch(storage: &Storage) -> BTreeSet<SiteId> {
+    let state = storage.log.state();
+    let was_away = |node: &_| storage.relay.lost_at(*node, LOOK_EVERY).is_some_and(|at| at > UnixMicros::MIN);
+    let away = BTreeSet::from_iter(state.full_voters().filter(was_away));
+    let unattended =
+        state.sites().iter().filter(|(_, site)| site.vault.is_some_and(|keeper| away.contains(&keeper)));
+    unattended.map(|(name, _)| name.clone()).chain(storage.kept_sites()).collect()
 }
 
 async fn look(storage: &Storage, store: &Store) {
