@@ -37,6 +37,7 @@ impl<N: Lines> Player<N> {
         for span in list(&coverage["spans"]) {
             let holder = match span["state"].as_str() {
                 Some("recorded" | "tail") => node,
+                Some("arriving" | "at_site") if span["source"] == "partner" => &self.stage.sites[1].agent,
                 Some("arriving" | "at_site") => recorder,
                 _ => continue,
             };
