@@ -302,7 +302,7 @@ impl Task {
         if !live.goes_on().await {
             return Outcome::Disturbed;
         }
-        let failed = |setback, detail| Outcome::Failed(Failure { setback, period: period, detail });
+        let failed = |setback, detail| Outcome::Failed(Failure { setback, period, detail });
         match (stored, fetched) {
             (Err(error), _) => failed(
                 Setback::Unavailable,
@@ -422,7 +422,7 @@ impl Failure {
                 (Setback::Unavailable, unreachable())
             }
         };
-        Self { setback, period: period, detail }
+        Self { setback, period, detail }
     }
 }
 
