@@ -22,7 +22,7 @@ services:
   hub:
     <<: *daemon
     profiles: [hub]
-    image: localhost/holdfast-hub:${HOLDFAST_VERSION:-0.5.0}
+    image: localhost/holdfast-hub:${HOLDFAST_VERSION:-0.6.0}
     # Behind published ports, all clients with IPv6 would have one address, and lock each other out.
     network_mode: host
     volumes: ["hub-config:/etc/holdfast", "hub-data:/var/lib/holdfast"]
@@ -30,7 +30,7 @@ services:
   site:
     <<: *daemon
     profiles: [site]
-    image: localhost/holdfast-site:${HOLDFAST_VERSION:-0.5.0}
+    image: localhost/holdfast-site:${HOLDFAST_VERSION:-0.6.0}
     # Finding cameras needs multicast in their network.
     network_mode: host
     volumes: ["site-config:/etc/holdfast", "site-data:/var/lib/holdfast"]
@@ -38,7 +38,7 @@ services:
   gateway:
     <<: *daemon
     profiles: [gateway]
-    image: localhost/holdfast-gateway:${HOLDFAST_VERSION:-0.5.0}
+    image: localhost/holdfast-gateway:${HOLDFAST_VERSION:-0.6.0}
     # It checks the cameras' MAC addresses, so it must be in their network.
     network_mode: host
     volumes: ["gateway-config:/etc/holdfast", "gateway-data:/var/lib/holdfast-gateway"]

@@ -3,7 +3,6 @@
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -135,7 +134,7 @@ impl AcmeServer {
         let own = Certificate::from_pem(&fs::read(self.dir.join("certificate.pem"))?)?;
         let tls = TlsConfig::builder()
             .root_certs(RootCerts::new_with_certs(&[own]))
-            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()));
+            .unversioned_rustls_crypto_provider(wire::crypto_provider());
         let config = ureq::Agent::config_builder().proxy(None).timeout_global(Some(PATIENCE));
         let agent = config.tls_config(tls.build()).build().into();
         Netns::Named(self.namespace.clone()).inside(|| work(agent))?

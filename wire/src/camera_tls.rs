@@ -99,7 +99,7 @@ impl From<io::Error> for HandshakeError {
 pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
     connection: S,
 ) -> Result<(TlsStream<S>, Fingerprint), HandshakeError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crate::crypto_provider();
     let verifier = Arc::new(ProofOfKey(provider.signature_verification_algorithms));
     let mut config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -209,7 +209,7 @@ mod tests {
             .into_iter()
             .flat_map(|version| [(version, (&own, true)), (version, (&other, false))])
         {
-            let provider = Arc::new(rustls::crypto::ring::default_provider());
+            let provider = crate::crypto_provider();
             let key = PrivateKeyDer::Pkcs8(signer.signing_key.serialize_der().into());
             let shown = CertifiedKey::new(
                 vec![own.cert.der().clone()],

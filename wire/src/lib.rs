@@ -54,6 +54,7 @@ pub use id::{
     IssuerId, LedgerId, MachineFingerprint, NameError, OriginId, SegmentNumber, Seq, SiteId, StreamId,
     VaultId,
 };
+pub use input::crypto::crypto_provider;
 pub use origin_kind::OriginKind;
 pub use policy::{ReplicationMode, StreamPolicies, StreamPolicy};
 pub use range::RangeSet;

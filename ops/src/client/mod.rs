@@ -128,7 +128,7 @@ impl Client {
     }
 
     fn trusting(base: String, token: TokenResult, silence: Duration, roots: RootCerts) -> Self {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = wire::crypto_provider();
         let tls = TlsConfig::builder().root_certs(roots).unversioned_rustls_crypto_provider(provider);
         let dialer = Arc::new(Dialer { base: base.clone(), tls: tls.build(), silence });
         Self { base, token, route: Route::Direct(dialer.agent()), dialer }

@@ -29,7 +29,7 @@ const RENEWAL_PATIENCE: Duration = Duration::from_secs(180);
 fn browse(address: SocketAddrV4, root: &str, path: &str) -> anyhow::Result<(Vec<u8>, String)> {
     let mut roots = RootCertStore::empty();
     roots.add(first_certificate_in_pem(root)?)?;
-    let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(wire::crypto_provider())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();

@@ -68,7 +68,7 @@ fn connect(daemon: &Daemon) -> anyhow::Result<Connection> {
     let authority = daemon.config.ancestors().map(|dir| dir.join("ca/ca.pem")).find(|file| file.exists());
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(authority.context("there is no authority")?)?)?;
-    let config = rustls::ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+    let config = rustls::ClientConfig::builder_with_provider(wire::crypto_provider())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();

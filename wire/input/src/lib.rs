@@ -6,6 +6,7 @@
 
 pub mod address;
 pub mod address_range;
+pub mod crypto;
 pub mod duration;
 pub mod file;
 pub mod hours;

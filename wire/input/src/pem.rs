@@ -135,7 +135,7 @@ pub fn certified_key(
     mut chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<CertifiedKey, PemError> {
-    let provider = rustls::crypto::ring::default_provider();
+    let provider = crate::crypto::crypto_provider();
     let key = provider.key_provider.load_private_key(key).map_err(|_| PemError::UnsupportedKey)?;
     let mut seen = BTreeSet::new();
     chain.retain(|certificate| seen.insert(certificate.to_vec()));

@@ -41,6 +41,7 @@ impl EnumSetting for Release {
         ("0.3.0", Self::Third),
         ("0.4.0", Self::Present),
         ("0.5.0", Self::Present),
+        ("0.6.0", Self::Present),
     ];
 }
 

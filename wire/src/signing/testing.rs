@@ -86,7 +86,7 @@ impl Installation {
         let own = params(holder, year).signed_by(&key, &self.issuer).expect("a certificate").der().clone();
         let certificates = vec![own, self.issuer_certificate.clone()];
         let private = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = crate::crypto_provider();
         let certified =
             CertifiedKey::from_der(certificates.clone(), private, &provider).expect("a usable key");
         let signer = Signer::default();

@@ -1,10 +1,7 @@
-//! Protocol names for the TLS handshake, and the cryptography provider.
-
-use std::sync::Arc;
+//! Protocol names for the TLS handshake, and what can go wrong in setting it up.
 
 use quinn::crypto::rustls::NoInitialCipherSuite;
 use rustls::Error;
-use rustls::crypto::CryptoProvider;
 use rustls::server::VerifierBuilderError;
 
 /// The protocol between sites and hub. It only changes with the framing; versions of messages are
@@ -42,8 +39,4 @@ pub enum TlsError {
     /// The cryptography library lacks the cipher suite that QUIC starts with.
     #[error("this build has no cipher suite for QUIC: {0}")]
     Suite(#[from] NoInitialCipherSuite),
-}
-
-pub(super) fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
 }

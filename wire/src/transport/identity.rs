@@ -19,10 +19,10 @@ use webpki::{EndEntityCert, KeyUsage};
 use super::issuers::{CertificateChain, RevokedIssuers};
 pub use super::names::CertificateSubject;
 use super::names::{self, CertificateSubjectError, GatewayId, issued, subject_of};
+use crate::crypto_provider;
 use crate::id::SiteId;
 use crate::seal::OpeningKey;
 use crate::time::UnixMicros;
-use crate::transport::crypto::provider;
 
 const OPENING_CONTEXT: &str = "holdfast 2026-11 key that configurations are sealed to v1";
 const SEED_CONTEXT: &str = "holdfast 2026-11 secrets beside a private key v1";
@@ -130,12 +130,13 @@ impl Identity {
         let private =
             Pem::read(key).and_then(|pem| pem.private_key()).map_err(|error| file("key", key, error))?;
         let seed = blake3::derive_key(SEED_CONTEXT, private.secret_der());
-        let certified = CertifiedKey::from_der(chain, private, &provider()).map_err(|error| match error {
-            rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => {
-                IdentityError::KeyMismatch { cert: cert.to_owned(), key: key.to_owned() }
-            }
-            error => unusable("key", key, error),
-        })?;
+        let certified =
+            CertifiedKey::from_der(chain, private, &crypto_provider()).map_err(|error| match error {
+                rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => {
+                    IdentityError::KeyMismatch { cert: cert.to_owned(), key: key.to_owned() }
+                }
+                error => unusable("key", key, error),
+            })?;
         let credentials = Credentials {
             roots: Arc::new(store),
             root_certificates,

@@ -25,9 +25,10 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use super::certificate_time::CertificateTime;
 use super::identity::Identity;
 use super::names::{CertificateSubject, certificate_expiry, subject_of};
+use crate::crypto_provider;
 use crate::time::UnixMicros;
 use crate::transport::crypto::{
-    ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TUNNEL_ALPN, TlsError, provider,
+    ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TUNNEL_ALPN, TlsError,
 };
 
 /// Creates the configuration for each handshake.
@@ -79,17 +80,19 @@ fn config(
     protocols: Vec<Vec<u8>>,
 ) -> Result<rustls::ServerConfig, TlsError> {
     let client_kind = SharedClientKind::default();
-    let chain = WebPkiClientVerifier::builder_with_provider(identity.roots(), provider()).build()?;
+    let chain = WebPkiClientVerifier::builder_with_provider(identity.roots(), crypto_provider()).build()?;
     let ours = identity.certified_key();
-    let mut config =
-        rustls::ServerConfig::builder_with_details(provider(), Arc::new(CertificateTime::of_listener()))
-            .with_protocol_versions(&[&rustls::version::TLS13])?
-            .with_client_cert_verifier(Arc::new(Verifier {
-                chain,
-                client_kind: client_kind.clone(),
-                identity: identity.clone(),
-            }))
-            .with_cert_resolver(Arc::new(Resolver { ours, classify, client_kind }));
+    let mut config = rustls::ServerConfig::builder_with_details(
+        crypto_provider(),
+        Arc::new(CertificateTime::of_listener()),
+    )
+    .with_protocol_versions(&[&rustls::version::TLS13])?
+    .with_client_cert_verifier(Arc::new(Verifier {
+        chain,
+        client_kind: client_kind.clone(),
+        identity: identity.clone(),
+    }))
+    .with_cert_resolver(Arc::new(Resolver { ours, classify, client_kind }));
     config.alpn_protocols = protocols;
     config.send_tls13_tickets = 0;
     config.session_storage = Arc::new(NoServerSessionStorage {});

@@ -231,7 +231,7 @@ async fn a_site_without_certificate_is_refused() {
     let authority = Authority::new();
     let (hub, address) = hub(&authority);
     let identity = authority.identity(for_site("shop-7"));
-    let mut bare = rustls::ClientConfig::builder_with_provider(crypto::provider())
+    let mut bare = rustls::ClientConfig::builder_with_provider(crate::crypto_provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .unwrap()
         .with_root_certificates(identity.roots())
@@ -332,7 +332,7 @@ async fn a_protocol_mismatch_gives_a_clear_error() {
     let authority = Authority::new();
     let (hub, address) = hub(&authority);
     let identity = authority.identity(for_site("shop-7"));
-    let mut other = rustls::ClientConfig::builder_with_provider(crypto::provider())
+    let mut other = rustls::ClientConfig::builder_with_provider(crate::crypto_provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .unwrap()
         .with_root_certificates(identity.roots())

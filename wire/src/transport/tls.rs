@@ -18,10 +18,11 @@ use rustls::sign::SingleCertAndKey;
 use rustls_pki_types::ServerName;
 
 use super::certificate_time::CertificateTime;
-use super::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TlsError, provider};
+use super::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TlsError};
 use super::identity::Identity;
 use super::names::HUB_NAME;
 use super::revocation_verifier::RevocationVerifier;
+use crate::crypto_provider;
 use crate::time::UnixMicros;
 
 /// What a connection is for.
@@ -72,11 +73,11 @@ fn caller(
     required_name: Option<ServerName<'static>>,
 ) -> Result<rustls::ClientConfig, TlsError> {
     let time = CertificateTime::of_caller(identity);
-    let mut config = rustls::ClientConfig::builder_with_details(provider(), Arc::new(time))
+    let mut config = rustls::ClientConfig::builder_with_details(crypto_provider(), Arc::new(time))
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_root_certificates(identity.roots())
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified_key())));
-    let chain = WebPkiServerVerifier::builder_with_provider(identity.roots(), provider()).build()?;
+    let chain = WebPkiServerVerifier::builder_with_provider(identity.roots(), crypto_provider()).build()?;
     let verifier = RevocationVerifier { chain, identity: identity.clone(), required_name };
     config.dangerous().set_certificate_verifier(Arc::new(verifier));
     config.alpn_protocols = vec![protocol.to_vec()];

@@ -125,7 +125,7 @@ impl Endpoint {
     fn agent(&self, limit: Duration) -> ureq::Agent {
         let tls = TlsConfig::builder()
             .root_certs(RootCerts::PlatformVerifier)
-            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()));
+            .unversioned_rustls_crypto_provider(wire::crypto_provider());
         let config = ureq::Agent::config_builder()
             .timeout_resolve(Some(CONNECT_MAX))
             .timeout_connect(Some(CONNECT_MAX))

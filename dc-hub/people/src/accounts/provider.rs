@@ -1,6 +1,5 @@
 //! Speaks to an OpenID provider: the authorization code flow with PKCE, and UserInfo.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use access::{InvalidSubject, ProviderIdentity};
@@ -76,7 +75,7 @@ impl PendingSignIn {
 
 impl Provider {
     pub(super) fn new(config: OpenIdConfig) -> Self {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = wire::crypto_provider();
         let tls = ureq::tls::TlsConfig::builder()
             .root_certs(ureq::tls::RootCerts::PlatformVerifier)
             .unversioned_rustls_crypto_provider(provider);

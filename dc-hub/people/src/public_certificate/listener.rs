@@ -30,7 +30,7 @@ impl Challenge {
         let (key, mut params) = (KeyPair::generate()?, CertificateParams::new([name.to_owned()])?);
         params.custom_extensions = vec![CustomExtension::new_acme_identifier(proof)];
         let chain = vec![params.self_signed(&key)?.der().clone()];
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = wire::crypto_provider();
         let key = provider.key_provider.load_private_key(PrivateKeyDer::Pkcs8(key.serialize_der().into()))?;
         Ok(Self { certificate: Arc::new(CertifiedKey::new(chain, key)), since: wire::clock::now() })
     }

@@ -1,6 +1,5 @@
 //! Carries the requests of the ACME client, with the HTTP client that the hub has anyway.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
@@ -28,7 +27,7 @@ impl Transport {
                 RootCerts::new_with_certs(&roots)
             }
         };
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = wire::crypto_provider();
         let tls = TlsConfig::builder().root_certs(roots).unversioned_rustls_crypto_provider(provider);
         let config = ureq::Agent::config_builder()
             .timeout_global(Some(REQUEST_MAX))

@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::io::ErrorKind::{ConnectionAborted, ConnectionReset, UnexpectedEof};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use http_auth::{DigestClient, PasswordParams};
@@ -113,7 +112,7 @@ fn discover(onvif: &OnvifClient, client: &Client<'_>) -> Result<Discovered, Onvi
 
 /// Devices sign their own certificates. Nothing is sent over HTTPS that isn't also sent over HTTP.
 fn any_certificate() -> TlsConfig {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = wire::crypto_provider();
     TlsConfig::builder().unversioned_rustls_crypto_provider(provider).disable_verification(true).build()
 }
 

@@ -96,8 +96,7 @@ fn listen(tls: bool, echoes: bool, respond: impl Fn(&str) -> (u16, String, Strin
     let listener = TcpListener::bind("127.0.0.1:0").expect("the test's own device");
     let port = listener.local_addr().expect("the test's own device").port();
     let made = rcgen::generate_simple_self_signed(["camera".to_owned()]).expect("the test's own device");
-    let config =
-        rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let config = rustls::ServerConfig::builder_with_provider(wire::crypto_provider());
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
     let config =
         config.with_safe_default_protocol_versions().expect("the test's own device").with_no_client_auth();

@@ -102,7 +102,7 @@ fn config_with(served: &Arc<CertifiedKey>) -> anyhow::Result<Arc<ServerConfig>> 
 }
 
 fn server_config(certificates: Arc<dyn ResolvesServerCert>) -> anyhow::Result<ServerConfig> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = wire::crypto_provider();
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()

@@ -96,7 +96,7 @@ async fn like_release_0_3_0_a_zip_has_only_videos_that_verify_and_are_named_in_u
     let zip = server.get(&format!("/api/v1/exports/{}/files/all.zip", case.id)).await.body;
     let mut zip = zip::ZipArchive::new(std::io::Cursor::new(zip)).unwrap();
     let video = "shop-7_till-1_main_2023-11-14T22-13-20-000000Z.mp4";
-    assert_eq!(Vec::from_iter(zip.file_names()), ["report.html", video, "verify.html"]);
+    assert_eq!(Vec::from_iter(zip.file_names().map(Result::unwrap)), ["report.html", video, "verify.html"]);
     let mut file = Vec::new();
     std::io::copy(&mut zip.by_name(video).unwrap(), &mut file).unwrap();
     assert!(verify_export(file.as_slice()).ok);

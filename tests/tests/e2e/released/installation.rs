@@ -67,7 +67,7 @@ impl Installation {
         let stopped_us = expected["stopped_us"].as_i64().context("stopped_us")?;
         let shift_s = (stopped_us - wire::clock::wall().0) / 1_000_000 + 600;
         // This process keeps the real date, at which the certificates may have expired.
-        let provider = std::sync::Arc::new(rustls::crypto::ring::default_provider());
+        let provider = wire::crypto_provider();
         let tls = ureq::tls::TlsConfig::builder()
             .disable_verification(true)
             .unversioned_rustls_crypto_provider(provider);

@@ -135,7 +135,7 @@ fn get_root(agent: &Agent, hub: &HubUrl) -> Result<String> {
 
 /// Without `roots`, the server isn't authenticated.
 fn agent(way: &Way, roots: Option<RootCerts>) -> Agent {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = wire::crypto_provider();
     let tls = TlsConfig::builder().unversioned_rustls_crypto_provider(provider);
     let tls = match roots {
         Some(roots) => tls.root_certs(roots),

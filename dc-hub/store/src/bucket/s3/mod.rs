@@ -268,7 +268,7 @@ fn http_client(settings: &S3Settings, bucket_url: &str) -> Result<HttpClient, St
 /// Without `authorities`, the system's are trusted.
 fn direct_client(authorities: Option<&[CertificateDer<'static>]>) -> reqwest::Result<reqwest::Client> {
     // reqwest takes the process's provider. This fails only if there is one already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = std::sync::Arc::unwrap_or_clone(wire::crypto_provider()).install_default();
     let builder = reqwest::Client::builder()
         .user_agent(wire::version::USER_AGENT)
         .no_proxy()

@@ -4,7 +4,6 @@
 //! signed request, and its refusals are explained and rationed as at a site.
 
 use std::io;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -56,7 +55,7 @@ impl ProxiedClient {
 }
 
 fn tls_config(authorities: Option<Vec<CertificateDer<'static>>>) -> Result<ClientConfig, rustls::Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = wire::crypto_provider();
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     let Some(authorities) = authorities else {
         return Ok(builder.with_platform_verifier()?.with_no_client_auth());

@@ -160,8 +160,7 @@ impl OddCamera {
     pub(crate) fn new_certificate(&self) -> Fingerprint {
         let made = rcgen::generate_simple_self_signed(["camera.invalid".to_owned()]).expect("a certificate");
         let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-        let config =
-            rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let config = rustls::ServerConfig::builder_with_provider(wire::crypto_provider());
         let config = config.with_safe_default_protocol_versions().expect("versions").with_no_client_auth();
         let config = config.with_single_cert(vec![made.cert.der().clone()], key).expect("its key");
         *self.state.tls.lock().expect("nothing panics with it") = Some(Arc::new(config).into());

@@ -108,7 +108,7 @@ async fn mask_and_verify(codec: VideoCodec) {
 
     let zip = server.get_as(&format!("{link}/files/all.zip"), "").await.body;
     let zip = zip::ZipArchive::new(std::io::Cursor::new(zip)).unwrap();
-    assert_eq!(Vec::from_iter(zip.file_names()), ["report.html", &name, "verify.html"]);
+    assert_eq!(Vec::from_iter(zip.file_names().map(Result::unwrap)), ["report.html", &name, "verify.html"]);
     assert_eq!(server.get_as(&format!("{link}/files/{}", name.replace("_masked", "")), "").await.status, 404);
 
     let file = server.get_as(&format!("{link}/files/{name}"), "").await.body;
