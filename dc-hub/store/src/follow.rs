@@ -83,6 +83,7 @@ impl Store {
         }
         let mut following = state.following.lock();
         following.listed = Some(listed);
+        following.orphans = followed.waiting;
         if recent.is_none() {
             following.keys_tried = keys;
         }
@@ -120,13 +121,17 @@ impl Store {
         futures::future::try_join(fetch, apply).await.map(drop)
     }
 
-    /// Applies an object that its uploader has announced.
+    /// Applies an object that its uploader has announced. If it is the first that has to wait, this node has missed an
+    /// announcement, as it does while it starts. A listing then fetches what is missing at once.
     pub async fn follow_object(&self, site: &SiteId, name: &str) -> Result<(), StoreError> {
         if !name.starts_with(&self.index_prefix(site)) || self.archive().has_applied(site, name)? {
             return Ok(());
         }
+        let was_whole = self.followed(site).waiting == 0;
         if self.take(site, name, self.read_index_object(name).await).await? {
             self.retry_waiting(site).await?;
+        } else if was_whole && self.followed(site).waiting > 0 && self.indexed_at(site).is_some() {
+            self.follow_site(site, Listing::Recent).await?;
         }
         Ok(())
     }
@@ -140,10 +145,10 @@ impl Store {
         }
     }
 
-    /// The waiting objects whose predecessors a listing hasn't found. Before the first one ends, all that are announced wait.
+    /// Counts the waiting objects whose predecessors the last listing hasn't found.
     pub fn orphans(&self, site: &SiteId) -> usize {
-        let is_listed = self.site(site).following.lock().listed.is_some();
-        if is_listed { self.followed(site).waiting } else { 0 }
+        let after_listing = self.site(site).following.lock().orphans;
+        after_listing.min(self.followed(site).waiting)
     }
 
     /// When all index objects of the site were last listed, or all new ones. `None` if its index was never loaded.

@@ -37,6 +37,8 @@ pub(crate) struct UploadedPack {
 pub(crate) struct Following {
     /// Index objects that lack predecessors.
     pub(crate) waiting: BTreeSet<String>,
+    /// How many objects were still waiting at the end of the last listing.
+    pub(crate) orphans: usize,
     pub(crate) unreadable: BTreeSet<String>,
     /// How many keys this node had at its last complete listing.
     pub(crate) keys_tried: usize,

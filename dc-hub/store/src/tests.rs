@@ -187,6 +187,20 @@ async fn an_announced_object_is_an_orphan_only_if_a_listing_misses_its_predecess
     assert_eq!(new.orphans(&site()), 1);
 }
 
+#[tokio::test]
+async fn a_node_that_has_missed_an_announcement_catches_up_at_the_next() {
+    let hub = Hub::new().await;
+    let (keeper, other) = (hub.node("keeper").await, hub.node("other").await);
+    other.follow_site(&site(), Listing::Recent).await.unwrap();
+    for segments in [0..3, 3..6] {
+        receive(&keeper, segments).await;
+        upload(&keeper).await;
+    }
+    other.follow_object(&site(), &hub.names("index/").await[1]).await.unwrap();
+    assert_eq!((other.followed(&site()), other.orphans(&site())), (Followed::default(), 0));
+    assert_eq!(shared(&other), shared(&keeper));
+}
+
 /// A new node for each order of the store's four index objects.
 async fn in_every_order(hub: &Hub) -> Vec<Store> {
     let (names, mut nodes) = (hub.names("index/").await, Vec::new());
