@@ -174,6 +174,17 @@ impl Vault {
         ledger: &LedgerId,
         segment: &proto::Segment,
     ) -> Option<(LedgerId, SegmentNumber)> {
+        let name = (ledger.clone(), SegmentNumber(segment.number));
+        self.own_name_before_recovery(ledger, segment)
+            .filter(|_| !self.unlike_recovered.lock().contains(&name))
+    }
+
+    /// The name that this segment had before a crash, unless that belongs to another sender.
+    pub(crate) fn own_name_before_recovery(
+        &self,
+        ledger: &LedgerId,
+        segment: &proto::Segment,
+    ) -> Option<(LedgerId, SegmentNumber)> {
         let before = recovered_from(segment)?;
         let by = self.archive().ledger(ledger)?.sender().ok()?;
         let is_own = match self.archive().ledger(&before.0) {
@@ -184,9 +195,7 @@ impl Vault {
                 by.host.is_none() && site.is_none_or(|site| site == by.site)
             }
         };
-        let unlike = self.unlike_recovered.lock();
-        let name = (ledger.clone(), SegmentNumber(segment.number));
-        (is_own && !unlike.contains(&name)).then_some(before)
+        is_own.then_some(before)
     }
 
     /// The parts under the old name of a recovered segment don't match: all of them have to be sent again

@@ -9,7 +9,7 @@ use archive::{ArchiveError, ArchiveReader, PrunedContent, PrunedSpan, StoredEntr
 use wire::entry::part_count;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::session::site::parse_segment_name;
+use wire::session::site::{parse_segment_name, recovered_from};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, TimeRange, UnixMicros, proto};
 
 use crate::journal::{JournaledFragment, JournaledSegment, SegmentJournal};
@@ -72,6 +72,8 @@ struct History<'a> {
     tail: &'a JournaledSegment,
     /// The segment's entry, unless it has none or that is pruned.
     seq: Option<Seq>,
+    /// The name that it had before a crash. Its salvage has that name.
+    recovered_from: Option<(LedgerId, SegmentNumber)>,
     /// Written by a vault.
     entries: Vec<StoredEntry>,
     pruned: Vec<PrunedSpan>,
@@ -85,7 +87,9 @@ impl<'a> History<'a> {
             Some(segment) => (UnixMicros(segment.start_us), UnixMicros(segment.end_us)),
             None => (tail.start, tail.end),
         };
-        let mut history = Self { archive, tail, seq, entries: Vec::new(), pruned: Vec::new() };
+        let recovered_from = entry.as_ref().and_then(|entry| recovered_from(entry.segment()?));
+        let mut history =
+            Self { archive, tail, seq, recovered_from, entries: Vec::new(), pruned: Vec::new() };
         // A header has no time.
         if start <= end {
             let end = end.min(start + TIME_MAX) + Duration::from_micros(1);
@@ -107,7 +111,8 @@ impl<'a> History<'a> {
         let name = (self.tail.ledger.clone(), self.tail.segment);
         let end = |stored: &StoredEntry| {
             let Kind::Salvage(salvage) = stored.entry.kind()? else { return None };
-            let is_this = parse_segment_name(salvage.continues.as_ref()?)? == name;
+            let continued = parse_segment_name(salvage.continues.as_ref()?)?;
+            let is_this = continued == name || Some(continued) == self.recovered_from;
             is_this.then(|| {
                 if salvage.parts_end == 0 { self.first_part_after(salvage) } else { salvage.parts_end }
             })

@@ -285,7 +285,7 @@ async fn enter(vault: &Vault, tail: &JournaledSegment, from: u32) -> Result<bool
         let Some(piece) = put_together.await.map_err(|_| ArchiveError::Closed)?? else { break };
         failpoint::reached("salvage/assembled");
         let salvage = proto::Salvage {
-            continues: Some(name(tail)),
+            continues: Some(original_name(vault, tail)),
             segment: Some(piece.segment),
             parts_end: piece.left.unwrap_or(0),
         };
@@ -333,11 +333,18 @@ fn forget_entered(vault: &Vault, tail: &JournaledSegment) {
     }
 }
 
-fn name(tail: &JournaledSegment) -> proto::SegmentName {
+/// Returns the name that the segment's fragments contain, against which exports check them. The parts of a segment that was
+/// recovered after a crash arrive under another.
+fn original_name(vault: &Vault, tail: &JournaledSegment) -> proto::SegmentName {
+    let archive = vault.archive();
+    let seq = archive.seq_of(&tail.ledger, tail.segment).ok().flatten();
+    let entry = seq.and_then(|seq| archive.entry(&tail.ledger, seq).ok()?);
+    let before = entry.and_then(|entry| vault.own_name_before_recovery(&tail.ledger, entry.segment()?));
+    let (ledger, number) = before.unwrap_or_else(|| (tail.ledger.clone(), tail.segment));
     proto::SegmentName {
-        origin: bytes::Bytes::copy_from_slice(&tail.ledger.origin.0),
-        stream: tail.ledger.stream.as_str().to_owned(),
-        number: tail.segment.0,
+        origin: bytes::Bytes::copy_from_slice(&ledger.origin.0),
+        stream: ledger.stream.as_str().to_owned(),
+        number: number.0,
     }
 }
 

@@ -178,6 +178,24 @@ async fn recovered_by(vault: &Vault, by: &LedgerSender, parts: Vec<NewJournalPar
 }
 
 #[tokio::test]
+async fn a_salvaged_part_of_a_recovered_segment_exports_and_is_salvaged_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let vault = Vault::open(dir.path(), 1 << 20).unwrap();
+    vault.claim(&agent(), &ledger(OLD), &proto::LedgerState::default()).await.unwrap();
+    let renamed = parts(&ledger(OLD)).into_iter().map(|part| NewJournalPart { ledger: ledger(NEW), ..part });
+    recovered_by(&vault, &agent(), renamed.collect()).await;
+    salvage_abandoned_segment(&vault, &vault.journal().all()[0]).await.unwrap();
+    let (site, stream) = (site(), ledger(OLD).stream);
+    let footage = StreamFootage::new(vault.archive(), &NoUnfinishedSegments, &site, &stream);
+    let mut file = Vec::new();
+    export_range(&footage, TimeRange::from_micros(0, 3_000_000), &mut file).unwrap();
+    let report = verify_export(file.as_slice());
+    assert_eq!((report.ok, report.proven, report.fragments), (true, 3, 3), "{:?}", report.problems);
+    drop(vault);
+    assert!(Vault::open(dir.path(), 1 << 20).unwrap().journal().all().is_empty());
+}
+
+#[tokio::test]
 async fn a_segment_cannot_claim_another_sites_tail() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
