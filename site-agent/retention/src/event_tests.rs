@@ -4,8 +4,9 @@ use archive::fixtures::{append_event, event, ledger, open_ledger, record, segmen
 use archive::{EventSearch, MarkSearch, VaultArchive, VaultChange, read_counts};
 use timeline::others::{EventQuery, OtherArchives};
 use wire::entry::Entry;
+use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{Seq, TimeRange, proto};
+use wire::{LedgerId, RangeSet, Seq, TimeRange, proto};
 
 use super::plan::RetentionPolicy;
 use super::*;

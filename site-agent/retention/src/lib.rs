@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`plan`] | decides which segments are deleted, in which order, and why; pure |
 //! | `survey`, `context` | collects the candidates for that plan from the index |
+//! | `groups`, `summary` | the entries, and the lines of the log, that record what was deleted |
 //! | `unindexed`, `file_sizes` | the candidates and sizes of files without entries, while the index is being rebuilt |
 //! | `eviction` | frees a vault's cache when the hub has an object store |
 //! | `refused` | makes room on disks that refuse writes although they report free space |
@@ -34,6 +35,7 @@ mod event_tests;
 mod events;
 mod eviction;
 mod file_sizes;
+mod groups;
 mod hidden_events;
 #[cfg(test)]
 mod hold_tests;
@@ -50,6 +52,7 @@ mod refused;
 pub mod settings;
 pub mod site_holds;
 mod status;
+mod summary;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -62,12 +65,11 @@ use std::time::Duration;
 use archive::disks::FIRST;
 use archive::{
     Archive, ArchiveChange, ArchiveError, ChangeOutcome, DiskNumber, EmergencyDeletion, Result,
-    TOMBSTONE_SPAN_MAX, TombstoneDestination,
+    TombstoneDestination,
 };
 use service::workers::{Thread, Worker, Workers};
 use wire::clock::TrustedTime;
-use wire::proto::GapCause;
-use wire::{LedgerId, OriginId, RangeSet, SiteId, TimeRange, UnixMicros};
+use wire::{OriginId, UnixMicros};
 
 pub use daily::DailySchedule;
 pub use emergency_deletions::allows_emergency_deletion;
@@ -79,11 +81,11 @@ pub use status::RetentionStatus;
 
 use context::SurveyContext;
 use events::{EventSweep, ExpiryContext};
+use groups::{DeletionGroup, deletion_groups};
 use holds::{HeldBytesMeter, KeptBytes};
-use plan::{
-    CameraKey, DeletionRules, DiskFreeInodes, DiskFreeSpace, Hold, RetentionInputs, Segment, Watermarks,
-};
+use plan::{CameraKey, DeletionRules, DiskFreeInodes, DiskFreeSpace, Hold, RetentionInputs, Watermarks};
 use pruning::{PruningContext, PruningSweep};
+use summary::{Deleted, DeletionSummary};
 use survey::Survey;
 
 /// How often retention runs if no writer asks for space.
@@ -163,6 +165,7 @@ struct RetentionWorker {
     events: EventSweep,
     pruning: PruningSweep,
     held_bytes_meter: HeldBytesMeter,
+    summary: DeletionSummary,
     /// When retention was started. At a site, this counts as the start of the current run.
     began: UnixMicros,
     /// The disks on which the last step freed bytes without reaching the upper watermark.
@@ -192,6 +195,7 @@ impl RetentionWorker {
             events: EventSweep::default(),
             pruning: PruningSweep::default(),
             held_bytes_meter: HeldBytesMeter::default(),
+            summary: DeletionSummary::default(),
             began,
             making_room: BTreeSet::new(),
             freeing_inodes: BTreeSet::new(),
@@ -245,6 +249,9 @@ impl RetentionWorker {
                 pruned_at = wire::clock::now();
             }
             std::thread::sleep(PAUSE);
+        }
+        if let Some(Deleted { segments, bytes, unsent }) = self.summary.take_if_due(wire::clock::now()) {
+            tracing::info!(target: "archive::retention", segments, bytes, unsent, "deleted footage since the last such line");
         }
         self.prune_or_report(worker);
         match self.settings.holds.is_unknown() {
@@ -454,9 +461,10 @@ impl RetentionWorker {
                 self.survey.unindexed.sizes.freed(&camera, group.bytes);
             }
             self.status.freed(group.count, group.bytes, group.cause);
+            self.summary.add(group.count, group.bytes, group.cause);
             let cause = group.cause.as_str_name();
             let count = group.count;
-            tracing::info!(target: "archive::retention", ledger = %group.of, seqs = ?group.seqs, count, cause, "deleted footage");
+            tracing::debug!(target: "archive::retention", ledger = %group.of, seqs = ?group.seqs, count, cause, "deleted footage");
         }
         Ok(freed)
     }
@@ -471,49 +479,4 @@ fn held_bytes_by_camera(
     let has_hold = |camera: &&CameraKey| in_force.iter().any(|hold| hold.is_of(camera));
     let bytes = |camera: &CameraKey| kept.map(|kept| kept.get(camera).copied().unwrap_or(0));
     on_disk.keys().filter(has_hold).map(|camera| (camera.clone(), bytes(camera))).collect()
-}
-
-/// The content of one entry about deletions: one ledger, one cause, about an hour at most.
-struct DeletionGroup {
-    /// The ledger of the deleted segments.
-    of: LedgerId,
-    site: SiteId,
-    cause: GapCause,
-    seqs: RangeSet,
-    span: TimeRange,
-    bytes: u64,
-    count: usize,
-}
-
-/// Groups the segments by the tombstone that will record their deletion.
-fn deletion_groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec<DeletionGroup> {
-    let mut groups: Vec<DeletionGroup> = Vec::new();
-    let mut last: BTreeMap<(LedgerId, i32), usize> = BTreeMap::new();
-    for segment in segments {
-        let cause = plan::tombstone_cause(rules, &segment);
-        let key = (segment.ledger.clone(), i32::from(cause));
-        let known = last
-            .get(&key)
-            .and_then(|at| groups.get_mut(*at))
-            .filter(|group| group.span.hull(segment.time).duration() <= TOMBSTONE_SPAN_MAX);
-        let seqs = segment.from.0..segment.seq.0 + 1;
-        if let Some(group) = known {
-            group.seqs.insert(seqs);
-            group.span = group.span.hull(segment.time);
-            group.bytes += segment.bytes;
-            group.count += 1;
-        } else {
-            last.insert(key, groups.len());
-            groups.push(DeletionGroup {
-                of: segment.ledger,
-                site: segment.camera.site,
-                cause,
-                seqs: seqs.into(),
-                span: segment.time,
-                bytes: segment.bytes,
-                count: 1,
-            });
-        }
-    }
-    groups
 }

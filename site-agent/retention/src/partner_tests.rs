@@ -4,7 +4,7 @@ use std::fs;
 
 use archive::fixtures::{ledger, record};
 use archive::segment_files;
-use wire::{OriginKind, proto};
+use wire::{LedgerId, OriginKind, SiteId, proto};
 
 use super::plan::RetentionPolicy;
 use super::tests::{RUN, ack, for_room, new_worker, now, recorded};

@@ -67,7 +67,7 @@ impl RetentionStatus {
     pub fn encode_metrics(&self, metrics: &mut Encoder) {
         let shown = self.snapshot();
         metrics
-            .gauge("holdfast_disk_free_bytes", "Bytes free on the archive's first disk.")
+            .gauge("holdfast_disk_free_bytes", "Bytes free on all of the archive's disks together.")
             .value(shown.free_bytes);
         metrics
             .gauge("holdfast_ballast_bytes", "Bytes reserved for when the disk is full.")

@@ -7,8 +7,9 @@ use archive::unfinished::NoUnfinishedSegments;
 use archive::{ClockStep, VaultArchive, VaultChange, layout, read_counts};
 use timeline::coverage::SpanKind;
 use timeline::{Availability, TimelineContext, availability, timeline};
+use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{RangeSet, ReplicationMode, SegmentNumber, Seq, TimeRange};
+use wire::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, TimeRange};
 
 use super::plan::{Hold, RetentionPolicy, UnackedPolicy, Watermarks};
 use super::*;
@@ -116,6 +117,20 @@ fn acked_footage_is_deleted_first_and_the_timeline_shows_the_cause() {
     let archive = Archive::open(dir.path()).unwrap();
     assert_eq!(cause_at(&archive, 1), lost);
     assert_eq!(archive::recover(&archive).unwrap().files.len(), 0);
+}
+
+/// A run begins with the segment that it has recovered from before the crash, so the outage lies between two of its segments.
+#[test]
+fn a_deletion_does_not_explain_the_hole_between_two_segments() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = recorded(dir.path(), RUN, 1);
+    record(&archive, &ledger(RUN), 20);
+    let before = cause_at(&archive, 100);
+    let mut worker = new_worker(&archive, for_room(1_000_000, 0));
+    assert_eq!(worker.step(&now(300), &[(0, 0)].into()).unwrap(), 2);
+    let lost = Some(GapCause::LostBeforeReplication);
+    assert_eq!([1, 100, 201].map(|at_s| cause_at(&archive, at_s)), [lost, before, lost]);
+    assert_ne!(before, lost);
 }
 
 #[test]

@@ -20,8 +20,9 @@ use timeline::runs::SiteRunIndex;
 use timeline::{TimelineContext, overview, timeline};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
+use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{Seq, TimeRange, proto};
+use wire::{LedgerId, RangeSet, Seq, SiteId, TimeRange, proto};
 
 use super::plan::RetentionPolicy;
 use super::*;
