@@ -5,7 +5,8 @@
 //! Space is freed as in [`retention::plan`]: acknowledged segments before others, oldest first.
 //!
 //! Segments are sent in this order: first those under a hold, then by priority, then those that are deleted first and can still
-//! arrive in time. The others are sent only when nothing else is waiting.
+//! arrive in time. The others are sent only when nothing else is waiting, and the latest first. Beginning with the oldest would
+//! send nothing but pieces on a line that never catches up, because retention deletes each segment while it is under way.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -73,7 +74,7 @@ pub struct BacklogPlan {
     pub unstored: Option<UnstoredFootage>,
     /// How long ago the oldest unstored segment ended.
     pub unstored_age: Duration,
-    /// The next segments to send, in this order. The list has a limited length, and omits segments that can't arrive in time.
+    /// The next segments to send, in this order. The list has a limited length.
     pub send_order: Vec<(LedgerId, Seq)>,
     /// The segments that were planned.
     pub waiting: Vec<PendingSegments>,
@@ -109,6 +110,7 @@ pub fn plan(inputs: BacklogInputs) -> BacklogPlan {
     let mut plan =
         BacklogPlan { rate: link_schedule.as_ref().map(LinkSchedule::rate), ..BacklogPlan::default() };
     let mut duration = link_schedule.as_ref().map(|_| Duration::ZERO);
+    let mut hopeless = Vec::new();
     for (pending, deletion) in order {
         plan.count(inputs.now, pending);
         let Some(link_schedule) = &mut link_schedule else {
@@ -118,13 +120,18 @@ pub fn plan(inputs: BacklogInputs) -> BacklogPlan {
         };
         let within = deletion.map(|(at, _)| since(at, inputs.now));
         match (link_schedule.schedule(pending.bytes, pending.scheduled, within), deletion) {
-            (None, Some((at, why))) => add_loss(&mut plan.lost, pending, at, why),
+            (None, Some((at, why))) => {
+                add_loss(&mut plan.lost, pending, at, why);
+                hopeless.push((pending, at));
+            }
             (sent_after, _) => {
                 duration = duration.zip(sent_after).map(|(so_far, sent_after)| so_far.max(sent_after));
                 plan.append(pending);
             }
         }
     }
+    hopeless.sort_by_key(|(pending, deleted_at)| Reverse((pending.priority, *deleted_at, pending.start)));
+    hopeless.into_iter().for_each(|(pending, _)| plan.append(pending));
     plan.duration = duration;
     plan.waiting = inputs.waiting;
     plan
@@ -407,7 +414,21 @@ mod tests {
         // The oldest ten have expired, or will before they can arrive.
         let [lost] = plan.lost.as_slice() else { panic!("{:?}", plan.lost) };
         let seqs: Vec<_> = plan.send_order.iter().map(|(_, seq)| seq.0).collect();
-        assert_eq!(seqs, (lost.period.segments + 1..=30).collect::<Vec<_>>());
+        let in_time = lost.period.segments + 1..=30;
+        assert_eq!(seqs, in_time.chain((1..=lost.period.segments).rev()).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_full_disk_behind_a_thin_line_sends_what_it_deletes_last() {
+        let (low, mut high) = (waiting("till-1/main", 3), waiting("till-2/main", 3));
+        high.iter_mut().for_each(|one| one.priority = 200);
+        let plan = plan(BacklogInputs { room: Some(0), ..facts([low, high].concat(), 150e3) });
+        let order =
+            Vec::from_iter(plan.send_order.iter().map(|(ledger, seq)| (ledger.stream.camera(), seq.0)));
+        assert_eq!(
+            order,
+            [("till-2", 3), ("till-2", 2), ("till-2", 1), ("till-1", 3), ("till-1", 2), ("till-1", 1)]
+        );
     }
 
     #[test]
