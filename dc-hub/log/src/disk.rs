@@ -72,6 +72,8 @@ impl Disk {
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
         options.set_write_buffer_size(WRITE_BUFFER_BYTES);
         options.set_max_total_wal_size(32 << 20);
+        // By default, the text log grows for as long as the daemon runs.
+        options.set_max_log_file_size(1 << 20);
         options.set_keep_log_file_num(4);
         options.set_max_open_files(64);
         let family = |name: &str| {

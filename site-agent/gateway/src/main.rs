@@ -7,6 +7,7 @@ use gateway::config::GatewayConfig;
 use gateway::{commands, daemon, join};
 
 fn main() -> ExitCode {
+    service::allocator::return_buffers_from(service::allocator::BELOW_ENDPOINT_BUFFER_BYTES);
     service::cli::init_logging();
     service::cli::exit_code("holdfast-gateway", run(service::cli::parse(stamp::commit!())).map(|()| true))
 }

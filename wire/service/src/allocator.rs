@@ -1,11 +1,15 @@
 //! Settings of the system's allocator. Make them before the first thread starts.
 
+/// Each attempt to connect has a QUIC endpoint with a receive buffer of a little more than this. On the heap, the attempts of one
+/// outage would take over 100 MB and keep it. A buffer that is mapped on its own takes no memory until a packet arrives.
+pub const BELOW_ENDPOINT_BUFFER_BYTES: i32 = 3_000_000;
+
 /// For a program with a thread for each camera. By default glibc keeps a heap for each thread, each as large as it ever was,
 /// and maps the buffer of each fragment anew.
 pub fn share_one_heap() {
     #[cfg(target_env = "gnu")]
     set(libc::M_ARENA_MAX, 1);
-    return_buffers_from(4 << 20);
+    return_buffers_from(BELOW_ENDPOINT_BUFFER_BYTES);
 }
 
 /// Buffers of so many bytes go back to the system when they are freed. By default glibc raises that size up to 32 MiB, and

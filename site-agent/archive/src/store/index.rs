@@ -99,7 +99,10 @@ impl Index {
         // disk.
         options.set_write_buffer_size(WRITE_BUFFER_BYTES);
         options.set_max_total_wal_size(4 * WRITE_BUFFER_BYTES as u64);
+        // By default, the text log and the list of changes to the tables grow for as long as the daemon runs.
+        options.set_max_log_file_size(1 << 20);
         options.set_keep_log_file_num(4);
+        options.set_max_manifest_file_size(64 << 20);
         options.set_max_open_files(256);
         // After a write that found no space, RocksDB flushes all families. Without this option, a power
         // failure in between could leave entries without their numbers.
