@@ -15,7 +15,7 @@ MINUTES = {
     r"_loses_nothing_in_every_scenario$": 18.0,
     r"_in_every_scenario$|ten_minutes| e2e::guide::walk::": 12.0,
     r"::random_devices_cost_": 5.0,
-    r"^holdfast-sim|a_thousand_tamperings|a_day_of_200_cameras|a_shop_on_a_thin_line": 5.0,
+    r"^holdfast-sim|a_thousand_tamperings|a_day_of_200_cameras|a_shop_on_a_thin_line|a_chain_of_shops": 5.0,
     r" e2e::long::(fleet|update|arm64|containers|real_footage)::|^holdfast-bench": 3.0,
     r" e2e::(camera_setup::churn|limits|datacenter|many_dead)::": 2.0,
     r" e2e::long::|^holdfast-fuzz|_over_three_years$|_paused_and_cut_off$": 1.0,

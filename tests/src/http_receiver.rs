@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Weak};
 
 use anyhow::Context;
@@ -36,7 +36,12 @@ pub struct HttpReceiver {
 
 impl HttpReceiver {
     pub fn start() -> anyhow::Result<Self> {
-        let listener = TcpListener::bind("127.0.0.1:0").context("listen for webhooks")?;
+        Self::start_at(Ipv4Addr::LOCALHOST)
+    }
+
+    /// At an address of this thread's network, for senders on other machines.
+    pub fn start_at(address: Ipv4Addr) -> anyhow::Result<Self> {
+        let listener = TcpListener::bind((address, 0)).context("listen for webhooks")?;
         let receiver = Self { address: listener.local_addr()?, state: Arc::default() };
         let state = Arc::downgrade(&receiver.state);
         std::thread::spawn(move || serve(&listener, &state));

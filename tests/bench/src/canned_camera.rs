@@ -45,7 +45,6 @@ impl Clip {
         let mut words = request.split(' ');
         let method = words.next().unwrap_or_default();
         let url = words.next().unwrap_or_default();
-        let number = request.lines().find(|line| line.to_ascii_lowercase().starts_with("cseq:"));
         let rest = match method {
             "DESCRIBE" => format!(
                 "Content-Base: {url}/\r\nContent-Type: application/sdp\r\nContent-Length: {}\r\n\r\n{}",
@@ -55,8 +54,19 @@ impl Clip {
             "SETUP" => "Session: 1\r\nTransport: RTP/AVP/TCP;unicast;interleaved=0-1\r\n\r\n".to_owned(),
             _ => "\r\n".to_owned(),
         };
-        Ok(format!("RTSP/1.0 200 OK\r\n{}\r\n{rest}", number.context("a request without a number")?))
+        Ok(format!("RTSP/1.0 200 OK\r\n{}\r\n{rest}", number_line(request)?))
     }
+}
+
+/// The answer to a request that lacks the right login.
+pub(crate) fn refusal(request: &str) -> anyhow::Result<String> {
+    let number = number_line(request)?;
+    Ok(format!("RTSP/1.0 401 Unauthorized\r\n{number}\r\nWWW-Authenticate: Basic realm=\"camera\"\r\n\r\n"))
+}
+
+fn number_line(request: &str) -> anyhow::Result<&str> {
+    let line = request.lines().find(|line| line.to_ascii_lowercase().starts_with("cseq:"));
+    line.context("a request without a number")
 }
 
 /// Takes the first complete request out of what was received. Passes over the client's reports.

@@ -47,6 +47,11 @@ impl Findings {
         }
     }
 
+    /// Notes a missed aim that is no single figure.
+    pub(crate) fn miss(&mut self, what: String) {
+        self.missed.push(what);
+    }
+
     pub(crate) fn summarize(&mut self, key: &str, value: Value) {
         self.summary.insert(key.to_owned(), value);
     }

@@ -8,6 +8,7 @@ mod apply;
 mod archive;
 mod browser;
 mod canned_camera;
+mod chain;
 mod coverage;
 mod cpu;
 mod events;
@@ -33,6 +34,8 @@ mod results;
 mod rtsp;
 mod series;
 mod shop;
+mod shop_cameras;
+mod shop_footage;
 mod signing;
 mod soak;
 mod store;
@@ -59,6 +62,8 @@ enum Command {
     Soak(soak::Args),
     /// A shop whose eight cameras make more than its line carries: live pictures, a fetch, a takeover, a till; needs root
     Shop(shop::Args),
+    /// The packages run a chain of such shops for hours, with faults and full disks: what grows, lost frames, false alerts; needs root
+    Chain(chain::Args),
     /// Recorders killed over and over, three voters, a WAN: how long the gap is; needs root
     Failover(failover::Args),
     /// CPU and memory of a camera gateway while a standby records through it, beside `ssh -L`; needs root
@@ -122,6 +127,7 @@ fn main() -> ExitCode {
         Command::Wan(args) => wan_bench::run(&args),
         Command::Soak(args) => soak::run(&args),
         Command::Shop(args) => shop::run(&args),
+        Command::Chain(args) => chain::run(&args),
         Command::Failover(args) => failover::run(&args),
         Command::Gateway(args) => gateway::run(&args),
         Command::Record(args) => record::run(&args),

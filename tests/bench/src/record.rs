@@ -40,6 +40,9 @@ pub(crate) struct Args {
     /// Also measure an agent with encryption, beside one without
     #[arg(long)]
     encrypt: bool,
+    /// Run the daemons in this folder instead of those beside the benchmark
+    #[arg(long, value_name = "DIR")]
+    programs: Option<PathBuf>,
     /// The last line of the output is one JSON object
     #[arg(long)]
     pub(crate) json: bool,
@@ -124,7 +127,12 @@ fn agents_alone<const N: usize>(args: &Args, encrypts: [bool; N]) -> anyhow::Res
 fn rig_of(dir: &Path, sites: usize, args: &Args) -> anyhow::Result<Rig> {
     let camera = CameraPlan::new(CAMERA, format!("codec=h264,size=960x540,kbit={}", args.kbit));
     let site = |number| Ok(SiteSpec::new(SiteId::new(format!("shop-{number}"))?, vec![camera.clone()]));
-    Rig::new(dir, &(1..=sites).map(site).collect::<anyhow::Result<Vec<_>>>()?, &Settings::default())
+    let rig =
+        Rig::new(dir, &(1..=sites).map(site).collect::<anyhow::Result<Vec<_>>>()?, &Settings::default())?;
+    if let Some(programs) = &args.programs {
+        rig.daemons().try_for_each(|daemon| daemon.install_earlier(programs))?;
+    }
+    Ok(rig)
 }
 
 fn camera_url(rig: &Rig, site: usize) -> String {

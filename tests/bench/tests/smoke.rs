@@ -160,3 +160,13 @@ fn a_shop_on_a_thin_line_is_fetched_from_and_taken_over_by_route() {
 fn a_shop_on_a_thin_line_is_fetched_from_and_taken_over_by_gateway() {
     the_reference_shop_works("gateway");
 }
+
+#[test]
+#[ignore = "long: seven machines with Debian 12 and 13, and three shops at their real rates; ops/test.sh --long"]
+fn a_chain_of_shops_is_installed_and_its_frames_are_accounted_for() {
+    let packages = Path::new(env!("CARGO_BIN_EXE_holdfast-bench")).parent().unwrap();
+    let summary = summary(&format!("chain --minutes 2 --packages {}", packages.display()));
+    assert_eq!(summary["frames_unaccounted"], 0.0, "{summary}");
+    assert!(summary["frames"]["AtHub"].as_u64() >= Some(3 * 8 * 20 * 120), "{summary}");
+    assert_eq!(summary["crashes"], 0.0, "{summary}");
+}

@@ -6,6 +6,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use nix::sched::{CloneFlags, setns};
+use wan::netns::OwnedNamespace;
 
 use crate::rig::{Process, wait_until};
 
@@ -15,26 +17,61 @@ const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/machine.sh");
 /// A running machine. It ends when this is dropped, and nothing on it is kept.
 pub struct Machine {
     process: Process,
+    /// The machine stays off while this file exists.
+    off_file: PathBuf,
+}
+
+/// What a machine is made of. By default it is a copy of this machine, with a disk that never fills.
+#[derive(Clone, Copy, Default)]
+pub struct Hardware<'a> {
+    /// A folder with the system, such as `ops/scripts/debian-system.sh` makes.
+    pub system: Option<&'a Path>,
+    /// The size of a disk for `/var/lib/holdfast`. Its file lies beside the machine's log.
+    pub disk_bytes: Option<u64>,
 }
 
 impl Machine {
     /// Starts a machine and waits until its services are running. Needs root.
     pub fn boot(log: &Path) -> anyhow::Result<Self> {
+        Self::boot_on(Hardware::default(), log)
+    }
+
+    /// The same on other hardware.
+    pub fn boot_on(hardware: Hardware<'_>, log: &Path) -> anyhow::Result<Self> {
+        let off_file = log.with_extension("off");
+        let mut command = vec!["env".to_owned(), format!("MACHINE_OFF={}", off_file.display())];
+        command.extend(hardware.system.map(|system| format!("MACHINE_SYSTEM={}", system.display())));
+        if let Some(bytes) = hardware.disk_bytes {
+            let disk = log.with_extension("disk");
+            File::create(&disk).with_context(|| format!("make {}", disk.display()))?.set_len(bytes)?;
+            let made = Command::new("mkfs.ext4").args(["-q", "-m", "0"]).arg(&disk).status();
+            ensure!(made.context("start mkfs.ext4")?.success(), "mkfs.ext4 has failed");
+            command.push(format!("MACHINE_DISK={}", disk.display()));
+        }
         // The script makes mounts, which nobody else shall see.
-        let command = ["unshare", "--mount", "bash", SCRIPT].map(String::from);
-        let machine = Self { process: Process::start("machine", &command, None, log)? };
+        command.extend(["unshare", "--mount", "bash", SCRIPT].map(String::from));
+        let machine = Self { process: Process::start("machine", &command, None, log)?, off_file };
         machine.await_start()?;
         Ok(machine)
     }
 
     /// Ends all its processes at once, and waits until it has started again. Nothing that they have written is lost.
     pub fn cut_power(&self) -> anyhow::Result<()> {
-        let init = self.init()?;
-        ensure!(
-            Command::new("kill").args(["-KILL", &init]).status()?.success(),
-            "the machine has ended already"
-        );
-        wait_until("the machine is off", BOOT, || Ok(self.init().is_ok_and(|next| next != init)))?;
+        self.switch_off()?;
+        self.switch_on()
+    }
+
+    /// Ends all its processes at once. Its kernel still answers in the network, unless its cable is pulled too.
+    pub fn switch_off(&self) -> anyhow::Result<()> {
+        File::create(&self.off_file)?;
+        let killed = Command::new("kill").args(["-KILL", &self.init()?]).status()?;
+        ensure!(killed.success(), "the machine has ended already");
+        wait_until("the machine is off", BOOT, || Ok(self.init().is_err())).map(drop)
+    }
+
+    /// Starts a machine that was switched off, and waits until its services are running.
+    pub fn switch_on(&self) -> anyhow::Result<()> {
+        std::fs::remove_file(&self.off_file).context("the machine isn't off")?;
         self.await_start()
     }
 
@@ -63,8 +100,9 @@ impl Machine {
         Ok(format!("/proc/{}/root{absolute}", self.init()?).into())
     }
 
+    /// Its network, which outlasts power cuts.
     pub fn network(&self) -> anyhow::Result<Network> {
-        Ok(Network { member: self.init()?, _keeper: None })
+        Ok(Network { member: self.process.id().to_string(), _keeper: None, _name: None })
     }
 
     /// The id of its first process.
@@ -98,6 +136,7 @@ pub struct Network {
     /// The id of a process in it.
     member: String,
     _keeper: Option<Process>,
+    _name: Option<OwnedNamespace>,
 }
 
 impl Network {
@@ -107,7 +146,16 @@ impl Network {
             ["unshare", "--net", "sh", "-c", "ip link set lo up && echo ready && exec sleep infinity"];
         let mut keeper = Process::start("network", &command.map(String::from), None, log)?;
         keeper.await_line("ready", BOOT)?;
-        Ok(Self { member: keeper.id().to_string(), _keeper: Some(keeper) })
+        Ok(Self { member: keeper.id().to_string(), _keeper: Some(keeper), _name: None })
+    }
+
+    /// The same with a name, by which a [`Modem`](crate::rig::Modem) or a server finds it.
+    pub fn named(name: &str, log: &Path) -> anyhow::Result<Self> {
+        let namespace = OwnedNamespace::new(name)?;
+        let command = ["sh", "-c", "echo ready && exec sleep infinity"].map(String::from);
+        let mut keeper = Process::start("network", &command, Some(name), log)?;
+        keeper.await_line("ready", BOOT)?;
+        Ok(Self { member: keeper.id().to_string(), _keeper: Some(keeper), _name: Some(namespace) })
     }
 
     /// Lays a cable with a /24 to `other`, whose default route then leads here.
@@ -125,10 +173,17 @@ impl Network {
     pub fn add_switch(&self, address: &str) -> anyhow::Result<()> {
         self.ip("link add switch up type bridge")?;
         self.ip(&format!("address add {address}/24 dev switch"))?;
-        let line = self.inside(["sysctl", "net.ipv4.ip_forward=1"].map(String::from).into());
-        let output = Command::new(&line[0]).args(&line[1..]).output()?;
-        ensure!(output.status.success(), "sysctl: {}", String::from_utf8_lossy(&output.stderr));
-        Ok(())
+        self.set_forwarding(true)
+    }
+
+    /// A router that doesn't forward drops packets silently, like a line that is cut.
+    pub fn set_forwarding(&self, is_on: bool) -> anyhow::Result<()> {
+        self.run(&["sysctl", &format!("net.ipv4.ip_forward={}", u8::from(is_on))])
+    }
+
+    /// Pulls the cable that leads from here to `other`, or puts it back.
+    pub fn set_cable(&self, other: &Self, is_in: bool) -> anyhow::Result<()> {
+        self.ip(&format!("link set to{} {}", other.member, if is_in { "up" } else { "down" }))
     }
 
     /// Lays a cable from the switch at `address` to `other`, whose default route then leads here.
@@ -148,15 +203,36 @@ impl Network {
         std::fs::File::open(format!("/proc/{}/ns/net", self.member))
     }
 
+    /// Runs `work` on a thread in this network. The sockets that it opens stay there.
+    pub fn enter<T: Send>(&self, work: impl FnOnce() -> anyhow::Result<T> + Send) -> anyhow::Result<T> {
+        let namespace = self.namespace()?;
+        let thread = move || {
+            setns(namespace, CloneFlags::CLONE_NEWNET)?;
+            work()
+        };
+        let done = std::thread::scope(|scope| scope.spawn(thread).join());
+        done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
     /// The command line that runs `command` in this network.
     pub fn inside(&self, command: Vec<String>) -> Vec<String> {
         ["nsenter", "--net", "--target", &self.member].map(String::from).into_iter().chain(command).collect()
     }
 
     pub fn ip(&self, arguments: &str) -> anyhow::Result<()> {
-        let line = self.inside(vec!["ip".to_owned()]);
-        let output = Command::new(&line[0]).args(&line[1..]).args(arguments.split(' ')).output()?;
-        ensure!(output.status.success(), "ip {arguments}: {}", String::from_utf8_lossy(&output.stderr));
+        self.run(&Vec::from_iter(["ip"].into_iter().chain(arguments.split(' '))))
+    }
+
+    /// Runs a program of this machine in this network.
+    pub fn run(&self, command: &[&str]) -> anyhow::Result<()> {
+        let line = self.inside(command.iter().map(|&word| word.to_owned()).collect());
+        let output = Command::new(&line[0]).args(&line[1..]).output()?;
+        ensure!(
+            output.status.success(),
+            "{}: {}",
+            command.join(" "),
+            String::from_utf8_lossy(&output.stderr)
+        );
         Ok(())
     }
 }

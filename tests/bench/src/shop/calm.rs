@@ -8,10 +8,10 @@ use testbed::rig::eventually;
 use wire::UnixMicros;
 use wire::clock::wall;
 
-use super::cameras::{CAMERAS, Stream};
 use super::watch::{Sample, Shop};
 use crate::findings::{Aim, Findings};
 use crate::series::{Series, mean};
+use crate::shop_cameras::{CAMERAS, Stream};
 
 const NEWEST_PICTURE_S: Aim = Aim::AtMost(2.5);
 const USEFUL_SHARE: Aim = Aim::AtLeast(0.85);

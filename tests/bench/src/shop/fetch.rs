@@ -9,10 +9,10 @@ use serde_json::json;
 use wire::UnixMicros;
 use wire::clock::wall;
 
-use super::cameras::{CAMERAS, MAIN};
 use super::hub::{SITE, seconds, share};
 use super::watch::Shop;
 use crate::findings::{Aim, Findings};
+use crate::shop_cameras::{CAMERAS, MAIN};
 
 const LENGTH: Duration = Duration::from_secs(10);
 /// How long ago the footage began. The site has finished its segments by then.

@@ -2,27 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::time::Duration;
 
 use anyhow::Context;
-use api::footage::Coverage;
-use media::export::read_export_fragments;
 use serde_json::{Value, json};
 use testbed::rig::Daemon;
 use wire::UnixMicros;
 
-use super::cameras::{CAMERAS, FRAMES_PER_S, Stream, stamp_of};
+use crate::shop_cameras::{CAMERAS, FRAMES_PER_S, Stream};
+use crate::shop_footage::{MISDATED_MAX, Pictures, StreamAt, periods_with};
 
 pub(super) const SITE: &str = "shop";
-/// It bounds the memory that an export takes.
-const EXPORTED_AT_ONCE: Duration = Duration::from_secs(120);
-/// An export that is shorter by this at both ends has no frames of a neighbouring segment.
-const MARGIN: Duration = Duration::from_millis(10);
-/// A recorder dates frames by their arrival, which a full line delays by up to this.
-pub(super) const MISDATED_MAX: Duration = Duration::from_secs(4);
-
-/// The size of each picture, by when it was taken.
-pub(super) type Pictures = BTreeMap<UnixMicros, usize>;
 
 /// The node that keeps the shop's footage.
 #[derive(Clone, Copy)]
@@ -73,10 +62,8 @@ impl Keeper<'_> {
         period: &Range<UnixMicros>,
         states: &[&str],
     ) -> anyhow::Result<Vec<Range<UnixMicros>>> {
-        let answer = self.0.get(&(path(camera, "coverage", stream, period) + "&summary=1"))?;
-        let coverage: Coverage = serde_json::from_value(answer)?;
-        let spans = coverage.spans.iter().filter(|span| states.contains(&span.state.as_str()));
-        Ok(spans.map(|span| span.period.from_us..span.period.to_us).collect())
+        let spans = self.0.ask(|client| StreamAt { site: SITE, camera, stream }.timeline(&client, period))?;
+        Ok(periods_with(&spans, states))
     }
 
     /// Exports recorded spans of a stream, and reads the pictures in the files.
@@ -86,25 +73,7 @@ impl Keeper<'_> {
         stream: Stream,
         spans: &[Range<UnixMicros>],
     ) -> anyhow::Result<Pictures> {
-        let mut pictures = Pictures::new();
-        for span in spans {
-            let mut from = span.start + MARGIN;
-            while from < span.end - MARGIN {
-                let to = (from + EXPORTED_AT_ONCE).min(span.end - MARGIN);
-                let path = path(camera, "export.mp4", stream, &(from..to)) + "&incomplete=1";
-                let file =
-                    self.0.download(&path).with_context(|| format!("export what is recorded: {path}"))?;
-                for fragment in read_export_fragments(&file.into())? {
-                    for sample in fragment?.video {
-                        let taken =
-                            stamp_of(&sample.data).context("no camera has sent an exported picture")?;
-                        pictures.insert(taken, sample.data.len());
-                    }
-                }
-                from = to;
-            }
-        }
-        Ok(pictures)
+        self.0.ask(|client| StreamAt { site: SITE, camera, stream }.export(&client, spans))
     }
 
     /// The pictures of a period, and some around it, that can be exported from any of these streams.
@@ -137,13 +106,6 @@ impl Keeper<'_> {
         eprintln!("  it says of the line: {line}");
         Ok(json!({ "line": line, "problems": problems, "protection": protection }))
     }
-}
-
-fn path(camera: &str, what: &str, stream: Stream, period: &Range<UnixMicros>) -> String {
-    format!(
-        "/sites/{SITE}/cameras/{camera}/{what}?stream={}&from={}&to={}",
-        stream.name, period.start.0, period.end.0
-    )
 }
 
 pub(super) fn seconds(period: &Range<UnixMicros>) -> f64 {

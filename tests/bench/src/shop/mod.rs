@@ -2,7 +2,6 @@
 //! settings. After a calm time somebody fetches footage, and then the recorder dies. `docs/performance.md` defines the figures.
 
 mod calm;
-mod cameras;
 mod fetch;
 mod hub;
 mod line;
@@ -18,15 +17,16 @@ use anyhow::{Context, ensure};
 use clap::value_parser;
 use serde_json::json;
 use testbed::rig::{
-    EmulatedWan, GatewayLine, Network, Rig, RigPlan, Settings, SiteSpec, Timeouts, WiredWan, eventually,
+    EmulatedWan, GatewayLine, LanHost, Network, Rig, RigPlan, Settings, SiteSpec, Timeouts, WiredWan,
+    eventually, ip,
 };
 use wire::SiteId;
 use wire::clock::wall;
 
 use crate::cpu::{MachineTicks, Snapshot};
 use crate::findings::{Aim, Findings};
+use crate::shop_cameras::{CAMERAS, Cameras, MAIN, Model, SUB, Stream, address_of};
 use calm::Calm;
-use cameras::{Cameras, MAIN, SUB, Stream};
 use fetch::Fetch;
 use hub::{Keeper, SITE};
 use line::Line;
@@ -117,13 +117,30 @@ fn install<N: Network>(network: N, dir: &Path, args: &Args) -> anyhow::Result<Ri
     Ok(rig)
 }
 
+/// Gives each camera an address of its own on `host`, and returns their sections for the site's configuration.
+fn place_cameras(host: &LanHost, streams: &[Stream]) -> anyhow::Result<String> {
+    let mut sections = String::new();
+    for (index, camera) in CAMERAS.into_iter().enumerate() {
+        let address = address_of(index, host.address);
+        ip(&host.namespace, &format!("address add {address}/24 dev lan"))?;
+        sections += &format!("\n[[camera]]\nid = \"{camera}\"\n");
+        for stream in streams {
+            let url = stream.url(address, camera);
+            sections += &format!("[[camera.stream]]\nname = \"{}\"\nurl = \"{url}\"\n", stream.name);
+        }
+    }
+    Ok(sections)
+}
+
 fn run_on<N: Network>(network: N, dir: &Path, args: &Args) -> anyhow::Result<Findings> {
     let rig = install(network, dir, args)?;
     let site = &rig.sites[0];
     let lan = site.lan.as_ref().context("a shop has a LAN")?;
     let streams: &[Stream] = if args.no_sub { &[MAIN] } else { &[MAIN, SUB] };
-    let cameras = Cameras::start(&lan.cameras, streams, args.keyframe_s)?;
-    site.change(|text| format!("{text}{}", cameras.configuration))?;
+    let model = Model { streams, keyframe_s: args.keyframe_s, login: None };
+    let _cameras = Cameras::start(&lan.cameras.namespace, &model)?;
+    let sections = place_cameras(&lan.cameras, streams)?;
+    site.change(|text| format!("{text}{sections}"))?;
     rig.start_hub()?;
     eventually("a node leads", PATIENCE, || rig.leader())?;
     let line = Line::install(&lan.router, args.mbit.clone(), Duration::from_secs(args.turn_s))?;

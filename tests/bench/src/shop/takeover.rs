@@ -7,11 +7,12 @@ use anyhow::Context;
 use serde_json::json;
 use wire::UnixMicros;
 
-use super::cameras::CAMERAS;
-use super::hub::{MISDATED_MAX, SITE, seconds, share};
+use super::hub::{SITE, seconds, share};
 use super::watch::Shop;
 use crate::findings::{Aim, Findings};
 use crate::series::mean;
+use crate::shop_cameras::CAMERAS;
+use crate::shop_footage::MISDATED_MAX;
 
 /// The length of the first part of a takeover, and of the later one.
 const PART: Duration = Duration::from_secs(40);

@@ -9,12 +9,12 @@ use testbed::rig::Daemon;
 use wire::UnixMicros;
 use wire::clock::wall;
 
-use super::cameras::{CAMERAS, Stream};
 use super::hub::{Keeper, Stored, seconds};
 use super::line::Line;
 use super::till::Till;
 use crate::cpu::memory_mb;
 use crate::series::quantile;
+use crate::shop_cameras::{CAMERAS, Stream};
 
 /// The pause between two looks at the keeper. It doesn't divide a second, so that the looks meet every phase of a fragment.
 const PAUSE: Duration = Duration::from_millis(370);

@@ -71,7 +71,8 @@ pub use rtsp::RtspServer;
 pub use runner::Runner;
 pub use site::Site;
 pub use store::{
-    BucketKind, Replica, SpreadStore, StoreKind, StoreReader, StoredObject, StoredVersion, TestStore, Weather,
+    BucketKind, Replica, SpreadStore, StandaloneStore, StoreKind, StoreReader, StoredObject, StoredVersion,
+    TestStore, Weather,
 };
 pub use switch::Switches;
 pub use wait::{eventually, wait_until};

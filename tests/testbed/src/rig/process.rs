@@ -8,6 +8,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use parking_lot::Mutex;
 
 /// The time limit for an exit after SIGTERM.
 const STOP: Duration = Duration::from_secs(30);
@@ -15,7 +16,8 @@ const STOP: Duration = Duration::from_secs(30);
 pub struct Process {
     name: &'static str,
     child: Child,
-    lines: mpsc::Receiver<String>,
+    /// In a lock, so that threads can share a process.
+    lines: Mutex<mpsc::Receiver<String>>,
     log: std::path::PathBuf,
 }
 
@@ -49,7 +51,7 @@ impl Process {
             let (sender, file) = (sender.clone(), file.try_clone().context("share the log")?);
             std::thread::spawn(move || keep(output, file, &sender));
         }
-        Ok(Self { name, child, lines, log: log.to_owned() })
+        Ok(Self { name, child, lines: Mutex::new(lines), log: log.to_owned() })
     }
 
     /// Waits for a line that contains `text`.
@@ -58,7 +60,7 @@ impl Process {
         let mut seen = Vec::new();
         loop {
             let left = deadline.saturating_duration_since(wire::clock::now());
-            match self.lines.recv_timeout(left) {
+            match self.lines.get_mut().recv_timeout(left) {
                 Ok(line) if line.contains(text) => return Ok(line),
                 Ok(line) => seen.push(line),
                 Err(why) => {
@@ -87,7 +89,7 @@ impl Process {
     pub fn await_end(&mut self, limit: Duration) -> bool {
         let deadline = wire::clock::now() + limit;
         loop {
-            match self.lines.recv_timeout(deadline.saturating_duration_since(wire::clock::now())) {
+            match self.lines.get_mut().recv_timeout(deadline.saturating_duration_since(wire::clock::now())) {
                 Ok(_) => {}
                 Err(RecvTimeoutError::Disconnected) => return true,
                 Err(RecvTimeoutError::Timeout) => return false,
@@ -107,7 +109,7 @@ impl Process {
         let deadline = wire::clock::now() + STOP;
         loop {
             let left = deadline.saturating_duration_since(wire::clock::now());
-            match self.lines.recv_timeout(left) {
+            match self.lines.get_mut().recv_timeout(left) {
                 Ok(_) => {}
                 Err(RecvTimeoutError::Disconnected) => break,
                 Err(RecvTimeoutError::Timeout) => bail!(

@@ -18,6 +18,7 @@ mod reader;
 mod s3;
 mod server;
 mod spread;
+mod standalone;
 mod thief;
 mod versions;
 
@@ -40,6 +41,7 @@ pub use reader::StoreReader;
 pub use s3::StoredObject;
 use server::Server;
 pub use spread::SpreadStore;
+pub use standalone::StandaloneStore;
 pub use versions::{BucketKind, StoredVersion};
 
 const PATIENCE: Duration = Duration::from_secs(60);

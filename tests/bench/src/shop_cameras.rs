@@ -1,4 +1,4 @@
-//! The shop's cameras. They repeat a clip whose pictures are padded to the sizes of real ones, so nothing is encoded meanwhile.
+//! The reference shop's cameras. They repeat a clip whose pictures are padded to the sizes of real ones, so nothing is encoded meanwhile.
 //!
 //! Every picture ends with the time at which it was taken, which is the same in all streams and sessions of a camera. Like an
 //! embedded camera, each holds about two seconds for a slow client, and then skips to the next keyframe. Only every second camera
@@ -9,10 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use socket2::SockRef;
-use testbed::rig::{CAMERA_PORT, LanHost, ip};
+use testbed::rig::CAMERA_PORT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
@@ -20,14 +22,14 @@ use wan::netns::Netns;
 use wire::UnixMicros;
 use wire::clock::wall;
 
-use crate::canned_camera::{Clip, take_request};
+use crate::canned_camera::{Clip, refusal, take_request};
 
-pub(super) const CAMERAS: [&str; 8] =
+pub(crate) const CAMERAS: [&str; 8] =
     ["cam-1", "cam-2", "cam-3", "cam-4", "cam-5", "cam-6", "cam-7", "cam-8"];
-pub(super) const MAIN: Stream = Stream { name: "main", kbit: 4000, size: "1920x1080" };
-pub(super) const SUB: Stream = Stream { name: "sub", kbit: 400, size: "640x360" };
-pub(super) const FRAMES_PER_S: usize = 20;
-const FRAME_US: i64 = 1_000_000 / FRAMES_PER_S as i64;
+pub(crate) const MAIN: Stream = Stream { name: "main", kbit: 4000, size: "1920x1080" };
+pub(crate) const SUB: Stream = Stream { name: "sub", kbit: 400, size: "640x360" };
+pub(crate) const FRAMES_PER_S: usize = 20;
+pub(crate) const FRAME_US: i64 = 1_000_000 / FRAMES_PER_S as i64;
 /// A keyframe is as large as so many other frames: 120 kB in a main stream with one keyframe a second.
 const KEYFRAME_WEIGHT: usize = 6;
 /// Larger than the packets of most cameras, which saves the recorder CPU time. TCP divides them alike.
@@ -40,37 +42,46 @@ const FIRST_HOST: u8 = 101;
 
 /// One of the streams that each camera offers.
 #[derive(Clone, Copy)]
-pub(super) struct Stream {
-    pub(super) name: &'static str,
-    pub(super) kbit: u32,
+pub(crate) struct Stream {
+    pub(crate) name: &'static str,
+    pub(crate) kbit: u32,
     size: &'static str,
 }
 
 /// The server of all cameras, which ends when this is dropped.
-pub(super) struct Cameras {
-    /// The cameras' sections for the site's configuration.
-    pub(super) configuration: String,
+pub(crate) struct Cameras {
     _runtime: Runtime,
 }
 
+/// What the cameras are like.
+pub(crate) struct Model<'a> {
+    pub(crate) streams: &'a [Stream],
+    pub(crate) keyframe_s: u32,
+    /// The user and the password that they demand, with a colon between them.
+    pub(crate) login: Option<&'a str>,
+}
+
+/// The address of the camera with this index, in the /24 of `neighbour`.
+pub(crate) fn address_of(index: usize, neighbour: Ipv4Addr) -> Ipv4Addr {
+    let [first, second, third, _] = neighbour.octets();
+    Ipv4Addr::new(first, second, third, FIRST_HOST + index as u8)
+}
+
+impl Stream {
+    pub(crate) fn url(self, address: Ipv4Addr, camera: &str) -> String {
+        format!("rtsp://{address}:{CAMERA_PORT}/{camera}/{}", self.name)
+    }
+}
+
 impl Cameras {
-    /// Gives each camera an address of its own on `host`.
-    pub(super) fn start(host: &LanHost, streams: &[Stream], keyframe_s: u32) -> anyhow::Result<Self> {
-        let mut configuration = String::new();
-        for (camera, number) in CAMERAS.into_iter().zip(FIRST_HOST..) {
-            let [first, second, third, _] = host.address.octets();
-            let address = Ipv4Addr::new(first, second, third, number);
-            ip(&host.namespace, &format!("address add {address}/24 dev lan"))?;
-            configuration += &format!("\n[[camera]]\nid = \"{camera}\"\n");
-            for Stream { name, .. } in streams {
-                let url = format!("rtsp://{address}:{CAMERA_PORT}/{camera}/{name}");
-                configuration += &format!("[[camera.stream]]\nname = \"{name}\"\nurl = \"{url}\"\n");
-            }
-        }
+    /// Serves every camera at every address of a network namespace.
+    pub(crate) fn start(namespace: &str, model: &Model<'_>) -> anyhow::Result<Self> {
+        let &Model { streams, keyframe_s, login } = model;
+        let login: Option<Arc<str>> = login.map(|login| format!("Basic {}", BASE64.encode(login)).into());
         let clips = streams.iter().map(|stream| Ok((*stream, padded_clip(*stream, keyframe_s)?)));
         let clips: Arc<[(Stream, Clip)]> = clips.collect::<anyhow::Result<_>>()?;
         let listen = || std::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, CAMERA_PORT));
-        let listener = Netns::Named(host.namespace.clone()).inside(listen)??;
+        let listener = Netns::Named(namespace.to_owned()).inside(listen)??;
         // Cameras use Linux's default, which fills a modem's queue, whatever this machine uses.
         SockRef::from(&listener).set_tcp_congestion(b"cubic").context("give the cameras CUBIC")?;
         listener.set_nonblocking(true)?;
@@ -79,17 +90,17 @@ impl Cameras {
         runtime.spawn(async move {
             loop {
                 match listener.accept().await {
-                    Ok((socket, _)) => drop(tokio::spawn(serve(socket, clips.clone()))),
+                    Ok((socket, _)) => drop(tokio::spawn(serve(socket, clips.clone(), login.clone()))),
                     Err(error) => return eprintln!("the cameras take no more connections: {error}"),
                 }
             }
         });
-        Ok(Self { configuration, _runtime: runtime })
+        Ok(Self { _runtime: runtime })
     }
 }
 
 /// Reads when a recorded picture was taken.
-pub(super) fn stamp_of(picture: &[u8]) -> Option<UnixMicros> {
+pub(crate) fn stamp_of(picture: &[u8]) -> Option<UnixMicros> {
     let digits = picture.last_chunk::<STAMP_DIGITS>()?;
     std::str::from_utf8(digits).ok()?.parse().ok().map(UnixMicros)
 }
@@ -107,7 +118,11 @@ fn padded_clip(stream: Stream, keyframe_s: u32) -> anyhow::Result<Clip> {
     Ok(clip)
 }
 
-async fn serve(mut socket: TcpStream, clips: Arc<[(Stream, Clip)]>) -> anyhow::Result<()> {
+async fn serve(
+    mut socket: TcpStream,
+    clips: Arc<[(Stream, Clip)]>,
+    login: Option<Arc<str>>,
+) -> anyhow::Result<()> {
     socket.set_nodelay(true)?;
     let mut received = Vec::with_capacity(512);
     let mut session: Option<Session<'_>> = None;
@@ -121,6 +136,13 @@ async fn serve(mut socket: TcpStream, clips: Arc<[(Stream, Clip)]>) -> anyhow::R
             }
         }
         while let Some(request) = take_request(&mut received) {
+            if login
+                .as_deref()
+                .is_some_and(|login| !request.contains(login) && !request.starts_with("OPTIONS "))
+            {
+                socket.write_all(refusal(&request)?.as_bytes()).await?;
+                continue;
+            }
             let url = request.split(' ').nth(1).unwrap_or_default();
             let (stream, clip) =
                 clips.iter().find(|(stream, _)| url.contains(stream.name)).unwrap_or(&clips[0]);
