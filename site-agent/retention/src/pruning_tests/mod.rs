@@ -22,7 +22,7 @@ use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, Seq, SiteId, TimeRange, proto};
+use wire::{RangeSet, Seq, SiteId, TimeRange, proto};
 
 use super::plan::RetentionPolicy;
 use super::*;
