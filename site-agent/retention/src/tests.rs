@@ -109,7 +109,7 @@ fn acked_footage_is_deleted_first_and_the_timeline_shows_the_cause() {
     );
 
     let known = archive.ledger(&ledger(RUN)).unwrap();
-    assert_eq!((known.gone(), known.next()), (RangeSet::from(0..4), Seq(8)), "two entries say it");
+    assert_eq!((known.gone(), known.next()), (RangeSet::from(0..4), Seq(10)), "holes part all four");
     drop((worker, archive));
     let report = check(dir.path());
     assert!(report.ok, "{:?}", report.bad);
