@@ -86,6 +86,8 @@ mod tests {
         assert!(
             refusal(&[&zstd::bulk::compress(&small, 1).unwrap(), &too_large]).contains("can't be unpacked")
         );
-        assert!(refusal(&[&zstd::encode_all(small.as_slice(), 1).unwrap()]).contains("states no size"));
+        let mut without_size = zstd::bulk::Compressor::new(1).unwrap();
+        without_size.include_contentsize(false).unwrap();
+        assert!(refusal(&[&without_size.compress(&small).unwrap()]).contains("states no size"));
     }
 }
