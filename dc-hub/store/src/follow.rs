@@ -10,12 +10,11 @@ use tokio::sync::{SemaphorePermit, mpsc};
 use wire::{SiteId, UnixMicros};
 
 use crate::error::StoreError;
+use crate::listing_start::{ListingStart, OVERLAP};
 use crate::objects::{IndexObject, day_of};
 use crate::store::Store;
 
-/// A listing begins this much before the last one, for objects that were on their way, or named by a slow clock.
-const OVERLAP: Duration = Duration::from_secs(150);
-/// A complete listing finds those that came later still.
+/// A complete listing finds the objects that came too late for [`OVERLAP`].
 const COMPLETE_EVERY: Duration = Duration::from_secs(24 * 3600);
 const COMPLETE_WHILE_WAITING_EVERY: Duration = Duration::from_secs(600);
 /// How often the archive notes how far the listings are. After a restart they begin there.
@@ -45,8 +44,16 @@ impl Store {
         let state = self.site(site);
         let _alone = state.listing.lock().await;
         let turn = self.turn_to_load(site).await?;
-        let (now, noted) = (wire::clock::wall(), self.archive().listed(site)?);
+        let began @ (now, _) = wire::clock::wall_and_boot_time();
+        let noted = self.archive().listed(site)?;
         let before = state.following.lock().listed.or(noted);
+        let (since, next_start) = match state.following.lock().start {
+            Some(start) => (Some(start.at), start.after(began)),
+            None => {
+                let since = noted.map(|noted| UnixMicros(noted.recent_us));
+                (since, ListingStart::first(since, began))
+            }
+        };
         let every = if self.followed(site) == Followed::default() {
             COMPLETE_EVERY
         } else {
@@ -65,7 +72,7 @@ impl Store {
         if recent.is_none() {
             self.open_summary(site).await?;
         }
-        let names = self.list_new(site, recent.map(|before| UnixMicros(before.recent_us).min(now))).await?;
+        let names = self.list_new(site, recent.and(since).map(|since| since.min(now))).await?;
         self.take_all(site, names, turn.as_ref().map_or(FETCHED_AT_ONCE, SemaphorePermit::num_permits))
             .await?;
         self.retry_waiting(site).await?;
@@ -74,7 +81,8 @@ impl Store {
             Listed { complete_us: recent.map_or(now.0, |before| before.complete_us), recent_us: now.0 };
         let followed = self.followed(site);
         // A restart forgets what is waiting, so the next listing has to find it again.
-        let kept = if followed == Followed::default() { listed } else { Listed { complete_us: 0, ..listed } };
+        let complete_us = if followed == Followed::default() { listed.complete_us } else { 0 };
+        let kept = Listed { complete_us, recent_us: next_start.at.0 };
         let is_good = |noted: Listed| {
             noted.complete_us == kept.complete_us && now.since(UnixMicros(noted.recent_us)) < NOTE_EVERY
         };
@@ -83,6 +91,7 @@ impl Store {
         }
         let mut following = state.following.lock();
         following.listed = Some(listed);
+        following.start = Some(next_start);
         following.orphans = followed.waiting;
         if recent.is_none() {
             following.keys_tried = keys;

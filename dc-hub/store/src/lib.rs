@@ -6,6 +6,7 @@ mod follow;
 mod index_encoding;
 pub mod key_object;
 mod keys;
+mod listing_start;
 mod loading;
 mod location;
 mod locks;

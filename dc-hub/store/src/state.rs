@@ -7,6 +7,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use wire::{LedgerId, RangeSet, Seq};
 
+use crate::listing_start::ListingStart;
 use crate::pending_summary::PendingSummary;
 
 /// Segments that were read from the store last. A player asks for one part by part.
@@ -44,6 +45,8 @@ pub(crate) struct Following {
     pub(crate) keys_tried: usize,
     /// Newer than what the archive has noted.
     pub(crate) listed: Option<Listed>,
+    /// `None` until this node has listed the site since its start.
+    pub(crate) start: Option<ListingStart>,
     /// While it is applied.
     pub(crate) summary: Option<AppliedSummary>,
 }

@@ -172,6 +172,27 @@ async fn a_listing_of_what_is_new_applies_the_uploads_of_a_clock_that_was_twice_
 }
 
 #[tokio::test]
+async fn an_object_that_was_on_its_way_while_a_slow_clock_was_corrected_is_found() {
+    let hub = Hub::new().await;
+    let (keeper, restarted) = (hub.node("keeper").await, hub.node("restarted").await);
+    let slow = wire::clock::wall() - std::time::Duration::from_secs(200 * 86_400);
+    let listed = archive::Listed { complete_us: slow.0, recent_us: slow.0 };
+    restarted.archive().submit(VaultChange::Listed { site: site(), listed }).await.unwrap();
+    restarted.follow_site(&site(), Listing::Recent).await.unwrap();
+
+    receive(&keeper, 0..2).await;
+    upload(&keeper).await;
+    let name = hub.names("index/").await.remove(0);
+    let plain = hub.keyring.open_object(&name, &fs::read(hub.path(&name)).unwrap()).unwrap();
+    let late = hub.keyring.index_name(&site(), slow);
+    hub.bucket().put(&late, hub.keyring.seal_object(&late, &plain).into()).await.unwrap();
+    fs::remove_file(hub.path(&name)).unwrap();
+
+    restarted.follow_site(&site(), Listing::Recent).await.unwrap();
+    assert_eq!(shared(&restarted), shared(&keeper));
+}
+
+#[tokio::test]
 async fn an_announced_object_is_an_orphan_only_if_a_listing_misses_its_predecessor() {
     let hub = Hub::new().await;
     let (keeper, new) = (hub.node("keeper").await, hub.node("new").await);
