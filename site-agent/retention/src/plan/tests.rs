@@ -370,6 +370,16 @@ proptest! {
 }
 
 #[test]
+fn adjacent_segments_share_a_tombstone_up_to_a_hole_or_an_hour() {
+    let sizes = |ages_s: Vec<u64>| {
+        let segments = (0..).zip(ages_s).map(|(seq, ago_s)| segment(0, 1, seq, ago_s, 30, true));
+        Vec::from_iter(crate::groups::deletion_groups(&rules(), segments).iter().map(|group| group.count))
+    };
+    assert_eq!(sizes(vec![100, 90, 79, 50, 40]), [3, 2]);
+    assert_eq!(sizes((1..=400).rev().map(|n| 10 * n).collect()), [360, 40]);
+}
+
+#[test]
 fn space_is_freed_per_disk() {
     let on = |disk, one: Segment| Segment { disk, ..one };
     let segments: Vec<_> =
