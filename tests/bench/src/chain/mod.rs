@@ -26,12 +26,11 @@ mod tally;
 mod update;
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
 use clap::value_parser;
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use serde_json::json;
 use testbed::rig::eventually;
 use wire::clock::wall;
@@ -74,15 +73,18 @@ struct Run<'a> {
     period: TimeRange,
     /// The faults so far. One that still lasts has no end yet.
     troubles: Mutex<Vec<Trouble>>,
-    has_failed: AtomicBool,
+    has_failed: Mutex<bool>,
+    /// Wakes all that wait for a time when a thread fails.
+    failure: Condvar,
 }
 
 impl Run<'_> {
     /// Waits for a time, and fails as soon as another thread has.
     fn wait_for(&self, time: UnixMicros) -> anyhow::Result<()> {
+        let mut has_failed = self.has_failed.lock();
         while wall() < time {
-            ensure!(!self.has_failed.load(Ordering::Relaxed), "the run was given up");
-            std::thread::sleep(time.since(wall()).min(Duration::from_millis(500)));
+            ensure!(!*has_failed, "the run was given up");
+            self.failure.wait_for(&mut has_failed, time.since(wall()));
         }
         Ok(())
     }
@@ -109,8 +111,9 @@ impl Run<'_> {
     /// Runs the work of one thread. If it fails, the others give up.
     fn guard<T>(&self, work: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<T> {
         work().inspect_err(|error| {
-            if !self.has_failed.swap(true, Ordering::Relaxed) {
+            if !std::mem::replace(&mut *self.has_failed.lock(), true) {
                 self.say(&format!("FAILED: {error:#}"));
+                self.failure.notify_all();
             }
         })
     }
@@ -138,7 +141,13 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
 fn play(chain: &Chain, args: &Args, logs: &Path) -> anyhow::Result<Findings> {
     let start = wall();
     let period = TimeRange::new(start, start + Duration::from_secs(60 * args.minutes));
-    let run = &Run { chain, period, troubles: Mutex::default(), has_failed: AtomicBool::new(false) };
+    let run = &Run {
+        chain,
+        period,
+        troubles: Mutex::default(),
+        has_failed: Mutex::new(false),
+        failure: Condvar::new(),
+    };
     let machine = MachineTicks::take();
     let mut findings = Findings::default();
     std::thread::scope(|scope| {
