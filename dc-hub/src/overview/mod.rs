@@ -162,6 +162,11 @@ impl HubView {
             || report.is_some_and(|report| report.trouble.is_none() && report.vault.archive.stopped.is_none())
     }
 
+    /// Whether this node knows what another one has now. That is not so at once after they have connected.
+    pub(crate) fn has_report_of(&self, node: NodeId) -> bool {
+        node == self.relay.me() || self.exchange.testimony(node, String::new()).report.is_some()
+    }
+
     pub(crate) fn keepers(&self) -> Option<&Keepers> {
         self.downlink.keepers.as_ref()
     }

@@ -1,6 +1,9 @@
 //! A shop closes: its site is removed and no longer reported. Then it reopens.
 
-use anyhow::ensure;
+use std::time::Instant;
+
+use anyhow::{Context, ensure};
+use holdfast_tests::cluster;
 use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, play, site};
 use ops::init::renew;
 use testbed::rig::wait_until;
@@ -56,6 +59,38 @@ fn a_closed_shop_is_removed_and_opens_again_with_a_new_certificate() {
         ensure!(scene.why(1)?["known"]["removed"].is_null(), "{:#}", scene.why(1)?);
         await_clean(scene, "all is well with both again")?;
         scene.rig.stop()
+    });
+}
+
+#[test]
+fn a_node_that_has_just_started_never_calls_a_removed_site_unknown() {
+    cluster::play(3, 1, |cluster| {
+        let (site, began) = (&cluster.sites[0].name, wire::clock::wall());
+        let keeper = cluster.vault_node(0)?;
+        let footage = || Ok(cluster.recorded_s(&cluster.hubs[keeper], 0, began)? > 0.0);
+        wait_until("the keeper has footage", PATIENCE, footage)?;
+        let standby = cluster.standby_node(0)?;
+        let other = (0..3).find(|node| ![keeper, standby].contains(node)).context("a node is left")?;
+        let other = &cluster.hubs[other];
+        other.holdfast(&format!("site remove {site} --reason closed --running"))?;
+
+        other.kill()?;
+        other.start()?;
+        let from = began.0;
+        let paths = [
+            format!("/events?site={site}&from={from}"),
+            format!("/sites/{site}/cameras/{}/coverage?from={from}", cluster::CAMERA),
+        ];
+        // The other nodes report within a moment, so it is asked without a pause.
+        let end = Instant::now() + PATIENCE;
+        while let Some(error) = paths.iter().find_map(|path| other.get(path).err()) {
+            ensure!(
+                !format!("{error:#}").contains("is known") && !format!("{error:#}").contains("is unknown"),
+                "{error:#}"
+            );
+            ensure!(Instant::now() < end, "{error:#}");
+        }
+        cluster.stop()
     });
 }
 

@@ -27,7 +27,7 @@ use archive::unfinished::UnfinishedSegments;
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
-use cluster::relay::{NodeReach, Relay};
+use cluster::relay::Relay;
 use control_log::ControlLog;
 use custody::cases::Cases;
 use custody::storage::Storage;
@@ -133,13 +133,13 @@ impl OtherNodes for HubNodes {
         self.why_store_is_unread(site).map(|why| format!("on {}, which {why}", archives::STORE))
     }
 
-    fn lists_camera(&self, site: &SiteId, camera: &str) -> bool {
-        let (id, state) = (format!("{site}/{camera}"), self.log.state());
-        // A revoked recorder tells nothing any more, so only a node that is away could.
-        let is_node_away = || state.full_voters().any(|node| self.relay.reach(node) != NodeReach::Up);
+    fn lists(&self, site: &SiteId, camera: Option<&str>) -> bool {
+        let (id, state) = (camera.map(|camera| format!("{site}/{camera}")), self.log.state());
+        // A revoked recorder tells nothing any more, so only a node that hasn't reported could.
+        let is_node_unheard = || state.full_voters().any(|node| !self.hub.has_report_of(node));
         state.site(site).is_some_and(|site| {
-            site.cameras.keys().any(|one| one.as_str() == id)
-                && (site.trusts(site.certificate) || is_node_away())
+            id.is_none_or(|id| site.cameras.keys().any(|one| one.as_str() == id))
+                && (site.trusts(site.certificate) || is_node_unheard())
         })
     }
 

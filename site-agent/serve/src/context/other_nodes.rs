@@ -28,8 +28,8 @@ pub trait OtherNodes: Send + Sync {
     /// Where the site may have cameras of which no node has told: "on the object store, which hub-1 hasn't read yet".
     fn unread_store(&self, site: &SiteId) -> Option<String>;
 
-    /// Whether the control log lists the camera. It may do so before any node has told of its streams.
-    fn lists_camera(&self, site: &SiteId, camera: &str) -> bool;
+    /// Whether the control log lists the site, or this camera of it. It may do so before any node has told of its streams.
+    fn lists(&self, site: &SiteId, camera: Option<&str>) -> bool;
 
     /// Gets each request whose sender may do what it asks for. `here` answers it at this node.
     fn route(&self, request: Request, here: Next) -> BoxFuture<'_, Response>;

@@ -111,7 +111,7 @@ pub(crate) fn resolve_stream(
         let why = format!("{site}/{stream} isn't known yet: it may be {place}");
         return Err(ApiError::new(ErrorKind::NodeDown, why));
     }
-    let is_listed = shared.other_nodes.as_ref().is_some_and(|nodes| nodes.lists_camera(&site, camera));
+    let is_listed = shared.other_nodes.as_ref().is_some_and(|nodes| nodes.lists(&site, Some(camera)));
     if is_listed && !known.iter().any(|(of, other)| *of == site && other.camera() == camera) {
         let why = format!("no node that this one has heard from knows the streams of {site}/{camera} yet");
         return Err(ApiError::new(ErrorKind::NodeDown, why));

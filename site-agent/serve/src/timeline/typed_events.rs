@@ -277,8 +277,11 @@ fn select(
     sites.extend(known.iter().map(|(site, _)| site.clone()));
     let unseen_keeper =
         |site: &SiteId| shared.other_nodes.as_ref().and_then(|nodes| nodes.unseen_keeper(site));
+    let is_listed = |site: &SiteId| shared.other_nodes.as_ref().is_some_and(|nodes| nodes.lists(site, None));
     // A site that is out of service has no status either.
-    let is_elsewhere = |site: &&SiteId| shared.shows(site) && may_see(site) && unseen_keeper(site).is_some();
+    let is_elsewhere = |site: &&SiteId| {
+        shared.shows(site) && may_see(site) && (unseen_keeper(site).is_some() || is_listed(site))
+    };
     sites.extend(named.iter().filter(is_elsewhere).cloned());
     if let Some(site) = named.iter().find(|site| !sites.contains(site)) {
         return Err(ApiError::not_found(format!("site {site} is unknown")));
