@@ -19,6 +19,7 @@ pub mod frame;
 pub mod gateway;
 pub mod holds;
 pub mod id;
+mod key;
 pub mod limits;
 mod origin_kind;
 pub mod permit;
@@ -55,6 +56,7 @@ pub use id::{
     VaultId,
 };
 pub use input::crypto::crypto_provider;
+pub use key::new_key;
 pub use origin_kind::OriginKind;
 pub use policy::{ReplicationMode, StreamPolicies, StreamPolicy};
 pub use range::RangeSet;

@@ -53,7 +53,7 @@ impl Authority {
     pub(crate) fn new() -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let issuer = CertifiedIssuer::self_signed(params, wire::new_key().unwrap()).unwrap();
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("ca.pem"), issuer.pem()).unwrap();
         Self { issuer, dir }
@@ -65,7 +65,7 @@ impl Authority {
 
     pub(crate) fn identity(&self, name: &str, names: Vec<String>) -> Identity {
         use std::os::unix::fs::OpenOptionsExt;
-        let key = KeyPair::generate().unwrap();
+        let key = wire::new_key().unwrap();
         let cert = CertificateParams::new(names).unwrap().signed_by(&key, &self.issuer).unwrap();
         let (cert_file, key_file) =
             (self.path(&format!("{name}.pem")), self.path(&format!("{name}-key.pem")));

@@ -84,7 +84,7 @@ fn files_of(authority: &authority::CertificateAuthority, [certificate, key]: [&s
 }
 
 fn new_key() -> Result<KeyPair> {
-    KeyPair::generate().context("make a key")
+    wire::new_key().context("make a key")
 }
 
 #[cfg(test)]

@@ -166,7 +166,7 @@ mod tests {
     use std::time::{Duration, Instant};
 
     use jiff::tz::TimeZone;
-    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa};
     use wire::SiteId;
     use wire::transport::{
         Egress, Identity, QuicHandle, TransportSettings, bind_hub_endpoint, bind_site_endpoint, connect,
@@ -185,12 +185,12 @@ mod tests {
     fn certificates(dir: &Path) -> [Identity; 2] {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let authority = CertifiedIssuer::self_signed(params, wire::new_key().unwrap()).unwrap();
         std::fs::write(dir.join("ca.pem"), authority.pem()).unwrap();
         let hub = hub_dns_names("hub-1").unwrap().to_vec();
         let site = vec![site_dns_name(&SiteId::new("shop-1").unwrap())];
         [("hub", hub), ("site", site)].map(|(name, names)| {
-            let key = KeyPair::generate().unwrap();
+            let key = wire::new_key().unwrap();
             let cert = CertificateParams::new(names).unwrap().signed_by(&key, &authority).unwrap();
             let path = |end: &str| dir.join(format!("{name}{end}"));
             std::fs::write(path(".pem"), cert.pem()).unwrap();

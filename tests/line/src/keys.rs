@@ -17,7 +17,7 @@ impl Keys {
         let folder = tempfile::tempdir().context("make a folder for keys")?;
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let key = KeyPair::generate().context("make the authority's key")?;
+        let key = wire::new_key().context("make the authority's key")?;
         let authority = CertifiedIssuer::self_signed(params, key).context("sign the authority")?;
         let roots = folder.path().join("authority.pem");
         std::fs::write(&roots, authority.pem()).with_context(|| format!("write {}", roots.display()))?;
@@ -34,7 +34,7 @@ fn sign(
     folder: &Path,
     names: Vec<String>,
 ) -> Result<Identity> {
-    let key = KeyPair::generate().context("make a key")?;
+    let key = wire::new_key().context("make a key")?;
     let mut params = CertificateParams::new(names).context("name a party")?;
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ClientAuth, ExtendedKeyUsagePurpose::ServerAuth];

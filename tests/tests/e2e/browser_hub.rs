@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use enroll::authority::{CertificateAuthority, KeyPair, ROOT_FILES, validity_period};
+use enroll::authority::{CertificateAuthority, ROOT_FILES, validity_period};
 use enroll::certificate::LIFETIME;
 use holdfast_tests::browser;
 use holdfast_tests::cluster::{Cluster, play};
@@ -65,7 +65,7 @@ fn clients_behind_one_address_carry_on_when_their_node_is_lost() {
 pub(super) fn issue_certificate(cluster: &Cluster, dir: &Path) -> anyhow::Result<()> {
     let root = CertificateAuthority::open(cluster.authority().parent().context("a folder")?, ROOT_FILES)?;
     let addresses = cluster.hubs.iter().map(|node| node.address().to_string());
-    let (names, key) = (addresses.chain([NAME, BALANCER].map(String::from)).collect(), KeyPair::generate()?);
+    let (names, key) = (addresses.chain([NAME, BALANCER].map(String::from)).collect(), wire::new_key()?);
     let certificate = root.sign_https(names, &key, validity_period(LIFETIME, wire::clock::wall()))?;
     fs::write(dir.join("hub.pem"), certificate + &key.serialize_pem())?;
     Ok(fs::write(dir.join("ca.pem"), root.certificate_pem())?)

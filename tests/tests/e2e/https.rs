@@ -44,12 +44,12 @@ type Authority = (&'static str, CertifiedIssuer<'static, KeyPair>);
 fn authority(name: &'static str) -> anyhow::Result<Authority> {
     let mut params = CertificateParams::new(Vec::new())?;
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    Ok((name, CertifiedIssuer::self_signed(params, KeyPair::generate()?)?))
+    Ok((name, CertifiedIssuer::self_signed(params, wire::new_key()?)?))
 }
 
 /// Writes a certificate for this machine, and the authority's own.
 fn certify((name, authority): &Authority, dir: &Path) -> anyhow::Result<()> {
-    let key = KeyPair::generate()?;
+    let key = wire::new_key()?;
     let certificate = CertificateParams::new(vec!["127.0.0.1".to_owned()])?.signed_by(&key, authority)?;
     std::fs::write(dir.join(format!("{name}.pem")), authority.pem())?;
     std::fs::write(dir.join("https-key.pem"), key.serialize_pem())?;

@@ -37,7 +37,7 @@ impl Issuer {
 
     pub(super) fn enroll(&mut self, holder: &CertificateSubject) -> anyhow::Result<Credentials> {
         self.last_issued = self.last_issued + DAY;
-        let key = KeyPair::generate()?;
+        let key = wire::new_key()?;
         let identity = self.identity(holder, &key, self.last_issued..wall() + LIFETIME)?;
         let signer = Signer::new(&identity);
         let recorder_key = matches!(holder, CertificateSubject::Site(_)).then(|| {

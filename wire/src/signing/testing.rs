@@ -168,7 +168,7 @@ pub fn with_signature_bytes(entry: Entry, signature: Vec<u8>) -> Entry {
 }
 
 fn new_key() -> KeyPair {
-    KeyPair::generate().expect("a key")
+    crate::new_key().expect("a key")
 }
 
 fn params(holder: &CertificateSubject, year: i32) -> CertificateParams {

@@ -67,7 +67,7 @@ impl Authority {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let issuer = CertifiedIssuer::self_signed(params, crate::new_key().unwrap()).unwrap();
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("authority.pem"), issuer.pem()).unwrap();
         Self { issuer, dir }
@@ -79,7 +79,7 @@ impl Authority {
 
     /// Signs a certificate and writes `name.pem` and `name.key`.
     fn sign(&self, name: &str, wanted: CertSpec) -> CertificateDer<'static> {
-        let key = KeyPair::generate().unwrap();
+        let key = crate::new_key().unwrap();
         let mut params = CertificateParams::new(wanted.names).unwrap();
         params.not_before = date_time_ymd(wanted.from_year, 1, 1);
         params.not_after = date_time_ymd(wanted.to_year, 1, 1);

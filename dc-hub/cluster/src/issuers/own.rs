@@ -61,7 +61,7 @@ impl OwnIssuers {
 
     /// Makes a key, and returns its signing request.
     pub(super) fn new_key(&self) -> Result<String> {
-        let key = KeyPair::generate()?;
+        let key = wire::new_key()?;
         let request = signing_request(&key)?;
         *self.waiting.lock() = Some(key);
         Ok(request)

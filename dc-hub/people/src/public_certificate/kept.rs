@@ -138,7 +138,7 @@ impl Store {
         if let Some(key) = &state.kept.account_key {
             return Ok(key.clone());
         }
-        let key = rcgen::KeyPair::generate().context("create a key")?.serialize_pem();
+        let key = wire::new_key().context("create a key")?.serialize_pem();
         (state.kept.account_key, state.is_changed) = (Some(key.clone()), true);
         Ok(key)
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::Router;
-use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use rcgen::{CertificateParams, CustomExtension};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -27,7 +27,7 @@ pub(super) struct Challenge {
 
 impl Challenge {
     pub(super) fn new(name: &str, proof: &Proof) -> anyhow::Result<Self> {
-        let (key, mut params) = (KeyPair::generate()?, CertificateParams::new([name.to_owned()])?);
+        let (key, mut params) = (wire::new_key()?, CertificateParams::new([name.to_owned()])?);
         params.custom_extensions = vec![CustomExtension::new_acme_identifier(proof)];
         let chain = vec![params.self_signed(&key)?.der().clone()];
         let provider = wire::crypto_provider();

@@ -94,7 +94,7 @@ async fn sign_in(settings: &AcmeConfig, key: &str) -> Result<Account> {
 
 /// In DER format, and its new key in PEM format.
 fn signing_request(name: &str) -> Result<(Vec<u8>, String)> {
-    let (key, mut params) = (KeyPair::generate()?, CertificateParams::new([name.to_owned()])?);
+    let (key, mut params) = (wire::new_key()?, CertificateParams::new([name.to_owned()])?);
     params.distinguished_name = DistinguishedName::new();
     Ok((params.serialize_request(&key)?.der().to_vec(), key.serialize_pem()))
 }

@@ -93,7 +93,7 @@ impl Credentials<'_> {
 
     fn issue(&self, issuer: &CertificateAuthority) -> Result<NewFiles> {
         let identity = &self.outline.identity;
-        let key = if identity.key.exists() { read_key(&identity.key)? } else { KeyPair::generate()? };
+        let key = if identity.key.exists() { read_key(&identity.key)? } else { wire::new_key()? };
         let earlier = self.earlier_certificates("http.certificate");
         let mut names = earlier.first().and_then(|first| subject_alt_names(first).ok()).unwrap_or_default();
         names.extend(self.host.iter().chain(&self.state.joins().hub_names).cloned());

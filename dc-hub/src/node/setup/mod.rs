@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use cluster::config::defaults::{HUB_NAME, NEW_SHORTEN_AFTER_S};
 use enroll::address::NodeAddress;
-use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair, ROOT_FILES};
+use enroll::authority::{CertificateAuthority, ISSUER_FILES, ROOT_FILES};
 use enroll::client;
 use enroll::install::{Credentials, Installer, toml_string};
 use enroll::messages::{HubNodeInfo, MachineKind};
@@ -19,7 +19,7 @@ pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<Stri
     let mut installer = installer(config)?;
     let now = wire::clock::wall();
     let (root, issuer) = CertificateAuthority::create(now)?;
-    let credentials = Credentials { root: root.certificate_pem().to_owned(), key: KeyPair::generate()? };
+    let credentials = Credentials { root: root.certificate_pem().to_owned(), key: wire::new_key()? };
     let machine = (&CertificateSubject::Hub(HUB_NAME.to_owned()), &credentials.key);
     let certificates = issuer.issue(machine, issuer.issued()?, std::slice::from_ref(&address.host), now)?;
     installer.add_identity(&credentials, &certificates)?;

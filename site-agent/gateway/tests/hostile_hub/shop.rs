@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use enroll::authority::{CertificateAuthority, KeyPair};
+use enroll::authority::CertificateAuthority;
 use gateway::state::GatewayState;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
@@ -162,7 +162,7 @@ fn issue(
     from: UnixMicros,
 ) -> Identity {
     let (pair, certificate, key) =
-        (KeyPair::generate().unwrap(), stem.with_extension("pem"), stem.with_extension("key"));
+        (wire::new_key().unwrap(), stem.with_extension("pem"), stem.with_extension("key"));
     fs::write(&certificate, authority.sign_identity(subject, &pair, from..from + 90 * DAY).unwrap()).unwrap();
     service::private_file::replace(&key, pair.serialize_pem().as_bytes()).unwrap();
     Identity::load(&stem.with_file_name("ca.pem"), &certificate, &key).unwrap()

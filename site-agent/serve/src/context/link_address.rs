@@ -33,7 +33,7 @@ impl LinkAddress {
 
 #[cfg(test)]
 mod tests {
-    use enroll::authority::{CertificateAuthority, KeyPair, validity_period};
+    use enroll::authority::{CertificateAuthority, validity_period};
     use service::config::http::TlsFiles;
 
     use super::*;
@@ -54,7 +54,7 @@ mod tests {
         let names = vec!["hub.example.com".to_owned()];
         for authority in <[_; 2]>::from(CertificateAuthority::create(now).unwrap()) {
             let validity = validity_period(enroll::certificate::LIFETIME, now);
-            let own = authority.sign_https(names.clone(), &KeyPair::generate().unwrap(), validity).unwrap();
+            let own = authority.sign_https(names.clone(), &wire::new_key().unwrap(), validity).unwrap();
             assert!(warning(Some(&own), &[]).unwrap().contains("certificate error"));
             assert_eq!(warning(Some(&own), &["192.0.2.10"]), None);
         }

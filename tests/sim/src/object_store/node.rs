@@ -16,7 +16,7 @@ use custody::keepers::Keepers;
 use custody::retention::HubRetention;
 use custody::storage::upkeep::Upkeep;
 use custody::storage::{self, Storage};
-use rcgen::{CertificateParams, KeyPair};
+use rcgen::CertificateParams;
 use service::workers::Workers;
 use store::{Bucket, StoreSettings};
 use vault::Vault;
@@ -54,7 +54,7 @@ pub(super) struct Installed {
 
 impl Installed {
     pub(super) fn new(dir: &Path, node: usize, settings: Settings) -> Result<Self> {
-        let (name, key) = (node_name(node), KeyPair::generate()?);
+        let (name, key) = (node_name(node), wire::new_key()?);
         let certificate = CertificateParams::new(hub_dns_names(&name)?.to_vec())?.self_signed(&key)?;
         let [file, ca, own, own_key] =
             ["hub.toml", "ca.pem", "hub.pem", "hub-key.pem"].map(|name| dir.join(name));

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair};
+use enroll::authority::{CertificateAuthority, ISSUER_FILES};
 use enroll::certificate::{MachineCertificate, read_certificates};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
@@ -110,8 +110,7 @@ fn a_hub_outlives_its_first_node_and_revokes_its_issuer() -> anyhow::Result<()> 
 
     // The same name and date from the revoked issuer, but for another key.
     shop_running.kill()?;
-    let (key, issuer) =
-        (KeyPair::generate()?, CertificateAuthority::open(&offline.join("ca"), ISSUER_FILES)?);
+    let (key, issuer) = (wire::new_key()?, CertificateAuthority::open(&offline.join("ca"), ISSUER_FILES)?);
     std::fs::write(
         &certificate,
         issuer.issue((&before.holder, &key), before.issued, &[], wire::clock::wall())?.identity,

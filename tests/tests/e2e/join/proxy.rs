@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair};
+use enroll::authority::{CertificateAuthority, ISSUER_FILES};
 use holdfast_tests::account::stop_and_verify;
 use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
 use testbed::rig::{GatewayLine, eventually, programs, wait_until};
@@ -56,7 +56,7 @@ fn behind_proxy(scene: &mut Scene) -> anyhow::Result<(WebProxy, SocketAddr)> {
 /// Restarts the hub with HTTPS under [`NAME`].
 fn serve_under_name(scene: &Scene) -> anyhow::Result<()> {
     let folder = scene.rig.hub_config().parent().context("the hub's folder")?;
-    let (issuer, key) = (CertificateAuthority::open(folder, ISSUER_FILES)?, KeyPair::generate()?);
+    let (issuer, key) = (CertificateAuthority::open(folder, ISSUER_FILES)?, wire::new_key()?);
     let holder = wire::transport::CertificateSubject::Hub("hub-1".to_owned());
     let issued = issuer.issue((&holder, &key), wall(), &[NAME.to_owned()], wall())?;
     scene.rig.hubs[0].stop()?;

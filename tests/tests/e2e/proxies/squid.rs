@@ -37,7 +37,7 @@ impl Squid {
         };
         let mut authority = rcgen::CertificateParams::default();
         authority.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-        let key = rcgen::KeyPair::generate()?;
+        let key = wire::new_key()?;
         squid.write("authority.pem", &(authority.self_signed(&key)?.pem() + &key.serialize_pem()))?;
         squid.write("hosts", &format!("{target} {host}\n"))?;
         Ok(squid)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair};
+use enroll::authority::{CertificateAuthority, ISSUER_FILES};
 use holdfast_tests::clock::Clock;
 use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_in};
 use holdfast_tests::scene::{QUICK, STANDBY, Scene, camera, play, site};
@@ -101,7 +101,7 @@ fn impersonate_the_site(scene: &Scene) -> anyhow::Result<()> {
     let shop = &scene.rig.sites[0];
     let issuer =
         CertificateAuthority::open(scene.rig.hub_config().parent().context("a folder")?, ISSUER_FILES)?;
-    let (holder, key) = (CertificateSubject::Site(shop.id.clone()), KeyPair::generate()?);
+    let (holder, key) = (CertificateSubject::Site(shop.id.clone()), wire::new_key()?);
     let issued = issuer.issue((&holder, &key), wall() - Duration::from_secs(3600), &[], wall())?;
     std::fs::write(shop.config.with_file_name("site.pem"), issued.identity)?;
     std::fs::write(shop.config.with_file_name("site-key.pem"), key.serialize_pem())?;

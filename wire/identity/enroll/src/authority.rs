@@ -53,7 +53,7 @@ impl CertificateAuthority {
     }
 
     fn new(name: &str, parent: Option<&Self>, now: UnixMicros) -> Result<Self> {
-        let key = KeyPair::generate()?;
+        let key = wire::new_key()?;
         let params =
             authority_params(name, parent.is_none().into(), validity_period(AUTHORITY_LIFETIME, now))?;
         let certificate = match parent {

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use rcgen::KeyPair;
 use serde::de::DeserializeOwned;
 use ureq::http::Response;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
@@ -99,7 +98,7 @@ pub fn join(
     let found = Way::find((hub.host(), hub.port()), detour, &root_probe(hub.clone(), token.clone()));
     let (way, root) = found.with_context(|| format!("can't join the hub at {hub}"))?;
     let agent = authenticate(&way, hub, &root)?;
-    let key = KeyPair::generate().context("create a key")?;
+    let key = wire::new_key().context("create a key")?;
     let signing_request = crate::certificate::signing_request(&key)?;
     let request = JoinRequest { token: token.reveal(), kind, name, signing_request, sealing_key };
     let joined =

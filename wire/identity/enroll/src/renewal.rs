@@ -195,7 +195,7 @@ mod tests {
     fn an_unusable_certificate_does_not_replace_the_current_one() {
         let (dir, now) = (tempfile::tempdir().unwrap(), wire::clock::wall());
         let (root, issuer) = CertificateAuthority::create(now).unwrap();
-        let own = Credentials { root: root.certificate_pem().to_owned(), key: KeyPair::generate().unwrap() };
+        let own = Credentials { root: root.certificate_pem().to_owned(), key: wire::new_key().unwrap() };
         let issue = |issuer: &CertificateAuthority, site: &str, key: &KeyPair| {
             issuer.issue((&CertificateSubject::Site(SiteId::new(site).unwrap()), key), now, &[], now).unwrap()
         };
@@ -214,7 +214,7 @@ mod tests {
             dated(now, now - 2 * hour),
             dated(now + hour, now),
             issue(&issuer, "shop-2", &own.key),
-            issue(&issuer, "shop-1", &KeyPair::generate().unwrap()),
+            issue(&issuer, "shop-1", &wire::new_key().unwrap()),
             issue(&CertificateAuthority::create(now).unwrap().1, "shop-1", &own.key),
         ] {
             assert!(store(&wrong, &files, &identity).is_err());

@@ -40,7 +40,7 @@ async fn both_sides_accept_of_a_revoked_issuer_only_the_known_name_key_and_date(
     let (dir, now) = (tempfile::tempdir().unwrap(), wire::clock::wall());
     let (dir, (root, first)) = (dir.path(), CertificateAuthority::create(now).unwrap());
     std::fs::write(dir.join("ca.pem"), root.certificate_pem()).unwrap();
-    let [granted, key, other_key] = [(); 3].map(|()| KeyPair::generate().unwrap());
+    let [granted, key, other_key] = [(); 3].map(|()| wire::new_key().unwrap());
     let second = CertificateAuthority::with_key(&root.sign_issuer(&granted).unwrap(), granted).unwrap();
     let issued = first.issued().unwrap();
     let site =
@@ -84,7 +84,7 @@ async fn both_sides_accept_of_a_revoked_issuer_only_the_known_name_key_and_date(
 fn a_signer_follows_a_renewal_and_never_signs_what_would_look_forged() {
     let (dir, now) = (tempfile::tempdir().unwrap(), wire::clock::wall());
     let [(old_root, old), (new_root, new)] = [(); 2].map(|()| CertificateAuthority::create(now).unwrap());
-    let (dir, key) = (dir.path(), KeyPair::generate().unwrap());
+    let (dir, key) = (dir.path(), wire::new_key().unwrap());
     let holder = CertificateSubject::Site(SiteId::new("shop-1").unwrap());
     let site = Machine { holder, key: &key, issued: old.issued().unwrap() };
     std::fs::write(dir.join("ca.pem"), old_root.certificate_pem()).unwrap();
