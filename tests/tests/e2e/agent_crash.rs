@@ -43,6 +43,33 @@ fn a_killed_agent_loses_at_most_a_fragment_and_explains_the_gap() {
 }
 
 #[test]
+fn the_frames_that_have_waited_for_a_frozen_agent_are_kept_and_hide_no_gap() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        scene.start()?;
+        scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 3.0)?;
+        let frozen = wire::clock::wall();
+        let await_second = |second| {
+            let time = frozen + Duration::from_secs(second);
+            wait_until("the time has come", PATIENCE, || Ok(wire::clock::wall() > time))
+        };
+        scene.rig.sites[0].agent.freeze()?;
+        await_second(4)?;
+        scene.rig.kill_cameras(0)?;
+        let sent_s = wire::clock::wall().since(frozen).as_secs_f64();
+        await_second(14)?;
+        scene.rig.sites[0].agent.thaw()?;
+        scene.rig.start_cameras(0)?;
+        let back = wire::clock::wall();
+        scene.await_recorded(Side::Hub, 0, back, 3.0)?;
+
+        let coverage = scene.coverage(Side::Site, 0, "till-1", (frozen, frozen + Duration::from_secs(14)))?;
+        let recorded_s = coverage["recorded_s"].as_f64().context("a timeline has a total")?;
+        ensure!((recorded_s - sent_s).abs() < 1.5, "the camera has sent {sent_s} s: {coverage:#}");
+        scene.rig.stop()
+    });
+}
+
+#[test]
 fn an_agent_killed_during_a_wan_cut_delivers_both_runs() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;

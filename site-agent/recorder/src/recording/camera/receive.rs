@@ -228,13 +228,16 @@ impl Receiver<'_> {
     }
 
     async fn picture(&mut self, Picture { mut frame, lost_packets }: Picture) -> Result<(), Failure> {
+        // If this process had been running, it would have given the session up by now.
+        let follows_standstill = self.first_frame_timeout.is_none()
+            && clock::since(self.last_frame) > self.blocked + FRAME_TIMEOUT;
         self.last_frame = clock::now();
         self.note_pace();
         self.blocked = Duration::ZERO;
         let unreadable_packets = std::mem::take(&mut self.unreadable_packets);
         let lost = unreadable_packets > 0 || lost_packets > 0;
         let step_90k = frame.pts_90k.saturating_sub(std::mem::replace(&mut self.last_pts_90k, frame.pts_90k));
-        let has_skipped = self.follow_line(&frame, lost_packets).await;
+        let has_skipped = self.follow_line(&frame, lost_packets, follows_standstill).await;
         frame.arrival = self.dated_back(frame.arrival);
         if lost && !has_skipped && self.connected.is_some() {
             self.frames_lost = true;
@@ -299,14 +302,18 @@ impl Receiver<'_> {
     }
 
     /// Reports the frames that the site's line has cost before this one. Returns whether there are any.
-    async fn follow_line(&mut self, frame: &VideoFrame, lost_packets: u32) -> bool {
+    async fn follow_line(&mut self, frame: &VideoFrame, lost_packets: u32, follows_standstill: bool) -> bool {
         let observer = &self.task.observer;
-        let Some(line) = observer.line_state() else { return false };
         let received = Received {
             pts_90k: frame.pts_90k,
             boot_us: frame.arrival.boot_us,
             is_key: frame.key,
             follows_lost_packets: lost_packets > 0,
+            follows_standstill,
+        };
+        let Some(line) = observer.line_state() else {
+            self.transit.add_local(received);
+            return false;
         };
         let skip = self.transit.add(received, &line, &mut observer.delivery.lock());
         self.limit_window();

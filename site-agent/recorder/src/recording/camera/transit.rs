@@ -2,7 +2,7 @@
 //!
 //! A camera whose client is slow holds a few seconds and then skips frames, often without a hole in its packets' numbers. Cameras also
 //! lower their frame rate at night, and some have wrong clocks. So a step in the timestamps is a loss only after a delay, and a
-//! frame is dated back only while the line is known to be congested.
+//! frame is dated back only while the line is known to be congested, or after the recorder itself has stood still.
 
 use std::time::Duration;
 
@@ -21,6 +21,8 @@ const DISORDER_US: i64 = 2_000_000;
 const CONGESTION_LASTS_US: u64 = 2_000_000;
 /// A shorter loss within a group of pictures is no gap, since a gap would also cost the frames up to the next keyframe.
 const GAP_MIN_US: i64 = 1_000_000;
+/// On the recorder's own network, all that has waited during a standstill arrives within this time. Later frames are live.
+const LOCAL_BACKLOG_US: u64 = 5_000_000;
 
 /// How a stream has come over a site's line, in all its sessions. Times are in microseconds since boot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,6 +42,8 @@ pub(super) struct Received {
     pub(super) boot_us: u64,
     pub(super) is_key: bool,
     pub(super) follows_lost_packets: bool,
+    /// Whether this process hasn't run for a while before it, as in a virtual machine that was paused.
+    pub(super) follows_standstill: bool,
 }
 
 /// Frames that are missing before the one that has arrived.
@@ -62,6 +66,8 @@ pub(super) struct Transit {
     /// The part of the delay that the line is known to have caused.
     waited_us: i64,
     is_behind: bool,
+    /// When the last standstill ended.
+    woke_us: u64,
 }
 
 impl Transit {
@@ -80,17 +86,7 @@ impl Transit {
         line: &LineState,
         delivery: &mut StreamDelivery,
     ) -> Option<Skip> {
-        let before = *self.latest.get_or_insert(frame);
-        let passed_us = frame.boot_us.saturating_sub(before.boot_us).cast_signed();
-        let step_us = frame.pts_90k.saturating_sub(before.pts_90k).saturating_mul(1_000_000)
-            / i64::from(VIDEO_TIMESCALE);
-        if (-DISORDER_US..=0).contains(&step_us) {
-            return None;
-        }
-        self.latest = Some(frame);
-        if !(0..=self.delay_us + passed_us + DISORDER_US).contains(&step_us) {
-            return None;
-        }
+        let (before, passed_us, step_us) = self.advance(frame)?;
         let usual_us = self.steps_us.into_iter().max().filter(|us| *us > 0).unwrap_or(step_us);
         let was_down = line.down_us >= Some(before.boot_us.saturating_sub(self.delay_us.unsigned_abs()));
         let is_explained = self.is_behind || was_down || frame.follows_lost_packets;
@@ -107,16 +103,42 @@ impl Transit {
             delivery.skipped_us = Some(frame.boot_us);
         }
         let congested_us = line.congested_us.max(delivery.skipped_us);
-        self.follow_delay(
-            passed_us,
-            step_us,
-            congested_us >= Some(before.boot_us.saturating_sub(CONGESTION_LASTS_US)),
-        );
+        let is_congested = congested_us >= Some(before.boot_us.saturating_sub(CONGESTION_LASTS_US));
+        self.follow_delay(passed_us, step_us, is_congested || frame.follows_standstill);
         delivery.video += Duration::from_micros(skip.map_or(step_us, |_| usual_us).unsigned_abs());
         if self.is_behind || skip.is_some() {
             delivery.behind_us = Some(frame.boot_us);
         }
         skip
+    }
+
+    /// Adds a frame that has come over no site's line. It can only have waited for the recorder.
+    pub(super) fn add_local(&mut self, frame: Received) {
+        if frame.follows_standstill {
+            self.woke_us = frame.boot_us;
+        }
+        if let Some((_, passed_us, step_us)) = self.advance(frame) {
+            self.follow_delay(passed_us, step_us, frame.follows_standstill);
+        }
+        if frame.boot_us > self.woke_us + LOCAL_BACKLOG_US {
+            (self.delay_us, self.waited_us) = (0, 0);
+        }
+    }
+
+    /// Returns the frame before this one, the time between their arrivals, and that between their timestamps.
+    /// Returns `None` for a frame that is out of order, and after a jump of the camera's clock.
+    fn advance(&mut self, frame: Received) -> Option<(Received, i64, i64)> {
+        let before = *self.latest.get_or_insert(frame);
+        let passed_us = frame.boot_us.saturating_sub(before.boot_us).cast_signed();
+        let step_us = frame.pts_90k.saturating_sub(before.pts_90k).saturating_mul(1_000_000)
+            / i64::from(VIDEO_TIMESCALE);
+        if (-DISORDER_US..=0).contains(&step_us) {
+            return None;
+        }
+        self.latest = Some(frame);
+        (0..=self.delay_us + passed_us + DISORDER_US)
+            .contains(&step_us)
+            .then_some((before, passed_us, step_us))
     }
 
     fn follow_delay(&mut self, passed_us: i64, step_us: i64, is_congested: bool) {
@@ -145,6 +167,7 @@ mod tests {
                 boot_us,
                 is_key: taken % 1000 == 0,
                 follows_lost_packets: false,
+                follows_standstill: false,
             };
             transit.add(frame, &line, &mut delivery)
         }));
@@ -173,6 +196,31 @@ mod tests {
         let frames = (0..30).map(|n| (n * 100, if n < 10 { n * 100 } else { 7000 })).chain([(7000, 7010)]);
         let (skips, _) = receive(frames, LineState { down_us: Some(6_000_000), ..congested() });
         assert_eq!(skips, [Skip { frames: 40, fault: LineFault::Down, is_gap: true }]);
+    }
+
+    /// Takes each frame's timestamp and arrival in ms, and returns the time that it is given. A pause of 10 s is a standstill.
+    fn date_local(frames: &[(i64, u64)]) -> Vec<u64> {
+        let (mut transit, mut last) = (Transit::default(), 0);
+        let date = |&(taken, arrived): &(i64, u64)| {
+            transit.add_local(Received {
+                pts_90k: taken * 90,
+                boot_us: arrived * 1000,
+                is_key: false,
+                follows_lost_packets: false,
+                follows_standstill: arrived > std::mem::replace(&mut last, arrived) + 10_000,
+            });
+            (arrived - transit.waited().as_millis() as u64) / 100 * 100
+        };
+        frames.iter().map(date).collect()
+    }
+
+    #[test]
+    fn frames_that_have_waited_for_a_frozen_recorder_keep_their_times() {
+        let skipping = [(0, 0), (200, 23_000), (400, 23_000), (23_200, 23_200)];
+        assert_eq!(date_local(&skipping), [0, 200, 400, 23_200]);
+        // This camera has stood still too, and so has its clock.
+        assert_eq!(date_local(&[(0, 0), (200, 23_000), (6200, 29_000)]), [0, 200, 29_000]);
+        assert_eq!(date_local(&[(0, 0), (200, 4000), (400, 8000)]), [0, 4000, 8000]);
     }
 
     #[test]
