@@ -1,6 +1,7 @@
 //! The API for web pages: stills, coverage bars, the change stream, and background exports.
 
 use std::io::{BufRead, BufReader};
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play, site};
@@ -28,6 +29,10 @@ fn the_api_serves_stills_coverage_bars_change_events_and_exports() {
         let mut lines = BufReader::new(events).lines();
         lines.find(|line| line.as_ref().is_ok_and(|line| line == "event: ready")).context("no `ready`")??;
         scene.rig.kill_agent(0)?;
+        // To the hub, this is a stream that comes late.
+        let late = wire::clock::wall() + Duration::from_secs(2);
+        wait_until("the latest footage is two seconds old", PATIENCE, || Ok(wire::clock::wall() > late))?;
+        scene.rig.hub()?.download(&format!("{}/still", scene.camera_path(0, "till-1")))?;
         let change = lines.find(|line| line.as_ref().is_ok_and(|line| line == "event: site"));
         change.context("nobody is told that the site has changed")??;
         let data = lines.next().context("no data")??;

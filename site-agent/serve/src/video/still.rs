@@ -23,8 +23,8 @@ use crate::http::work_queue::WorkQueue;
 
 const WIDTH_MAX: u32 = 1920;
 const WIDTH: u32 = 640;
-/// The latest footage may not be on disk yet.
-const LIVE_DELAY: Duration = Duration::from_secs(2);
+/// The ages at which the latest picture is looked for. Footage takes a moment to reach the disk, and longer over a busy line.
+const LIVE_DELAYS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(4), Duration::from_secs(8)];
 /// Pictures that are made at once. Others wait.
 const CONCURRENT_MAX: usize = 2;
 const WAITING_MAX: usize = 256;
@@ -64,18 +64,28 @@ pub(crate) async fn get_still(
     Query(query): Query<StillQuery>,
 ) -> Result<Response, ApiError> {
     let width = query.width.unwrap_or(WIDTH).clamp(16, WIDTH_MAX) / 2 * 2;
-    let at = query.at.as_ref().map_or(wire::clock::wall() - LIVE_DELAY, |at| at.0);
-    let sight = match query.at {
-        Some(_) => sight::of_whole(&caller, Right::View, (&site, &camera), TimeRange::new(at, at))?,
+    let (asked, now) = (query.at.map(|at| at.0), wire::clock::wall());
+    let sight = match asked {
+        Some(at) => sight::of_whole(&caller, Right::View, (&site, &camera), TimeRange::new(at, at))?,
         // The latest picture counts as live.
         None => sight::sight(&caller, Right::View, (&site, &camera)).map(|_| Sight::unlimited())?,
     };
-    let sight_of_others = query.other_streams.0.then(|| sight.clone());
-    let (site, stream) = blocking(&shared, move |shared| {
+    let own_sight = sight.clone();
+    let (site, (stream, at)) = blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
-        let stand_in = sight_of_others
-            .and_then(|sight| shared.stand_in_for_still(&shared.footage(&site, &stream, sight), at));
-        Ok((site, stand_in.unwrap_or(stream)))
+        let footage = shared.footage(&site, &stream, own_sight);
+        let stand_in = |at| query.other_streams.0.then(|| shared.stand_in_for_still(&footage, at)).flatten();
+        let chosen = match asked {
+            Some(at) => (stand_in(at).unwrap_or_else(|| stream.clone()), at),
+            None => {
+                let own = |at| require_footage(&footage, at).is_ok().then(|| stream.clone());
+                let times = LIVE_DELAYS.map(|delay| now - delay);
+                let found = times.into_iter().find_map(|at| Some((own(at).or_else(|| stand_in(at))?, at)));
+                found.unwrap_or_else(|| (stream.clone(), times[0]))
+            }
+        };
+        drop(footage);
+        Ok((site, chosen))
     })
     .await?;
     let key = (site, stream, at, width);
@@ -88,7 +98,7 @@ pub(crate) async fn get_still(
         }
         None => make(&shared, key, sight).await?,
     };
-    let caching = if query.at.is_some() { "private, max-age=3600" } else { "no-store" };
+    let caching = if asked.is_some() { "private, max-age=3600" } else { "no-store" };
     let headers = [(header::CONTENT_TYPE, "image/jpeg"), (header::CACHE_CONTROL, caching)];
     Ok((headers, Extension(AuditDetails::of_footage(at, at)), picture).into_response())
 }
