@@ -180,7 +180,9 @@ impl FromStr for Condition {
 
 impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}{}", self.field, SIGNS[self.sign].0, self.value)
+        // Reading takes one pair of quotes away, so a value that has its own needs another.
+        let quote = if input::pasted::trim(&self.value) == self.value { "" } else { "\"" };
+        write!(f, "{}{}{quote}{}{quote}", self.field, SIGNS[self.sign].0, self.value)
     }
 }
 
@@ -211,6 +213,7 @@ mod tests {
             ("cashier=7", &["7", "007", "7.0"], &["17", "seven"]),
             ("cashier!=7", &["8", "Anna"], &["07"]),
             ("cashier = \"Jörg M\"", &["JÖRG M"], &["Jörg"]),
+            ("item=\"'Bio'\"", &["'bio'"], &["Bio"]),
             ("card=12345678901234567", &["12345678901234567"], &["12345678901234568"]),
         ] {
             let read: Condition = condition.parse().unwrap();
