@@ -62,6 +62,8 @@ for (const [size, viewport] of Object.entries({
     await expectMoving(large);
     expect(Math.abs((await readClocks(large))[0].capturedMs - refundMs)).toBeLessThan(10_000);
     await expect(page.locator('.screen')).toContainText('total 89.9');
+    // A clip begins ten seconds before the moment that is shown, so the guard stops at the refund.
+    await page.keyboard.press('Space');
     if (size === 'phone') await press(page, 'Zoom into the picture');
     else await large.hover().then(() => page.mouse.wheel(0, -300));
     await expect
