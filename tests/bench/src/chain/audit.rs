@@ -81,7 +81,7 @@ fn count_at_hub(run: &Run<'_>, shop: usize, window: Window, tally: &mut Tally) {
             StreamEvidence { name: stream.stream.name, at_shop, at_hub, timeline }
         };
         let streams = [read(MAIN, main), read(SUB, sub)];
-        let faults = tally.count(period, &streams, &outages(run, shop));
+        let faults = tally.count(camera, period, &streams, &outages(run, shop));
         for fault in faults {
             let second = fault.period.start.since(run.period.start).as_secs_f64();
             run.say(&format!("{site}/{camera}, from second {second:.2} of the run: {fault}"));

@@ -85,6 +85,8 @@ impl fmt::Display for Stretch {
 pub(super) struct Tally {
     frames: BTreeMap<Fate, u64>,
     longest_takeover_gap: Duration,
+    /// Each camera's last gap at a takeover, which may go on in the next period.
+    last_takeover_gaps: BTreeMap<&'static str, TimeRange>,
 }
 
 impl Tally {
@@ -92,6 +94,7 @@ impl Tally {
     /// `outages` are the times in which the shop's recorder was off.
     pub(super) fn count(
         &mut self,
+        camera: &'static str,
         period: TimeRange,
         streams: &[StreamEvidence],
         outages: &[TimeRange],
@@ -114,9 +117,11 @@ impl Tally {
             let fate = if is_off(frame) { Fate::PictureInTakeoverGap } else { Fate::PictureNotAtHub };
             self.note(&mut stretches, smallest, "all streams", frame, fate);
         }
-        let gaps = stretches.iter().filter(|stretch| stretch.fate == Fate::PictureInTakeoverGap);
-        self.longest_takeover_gap =
-            gaps.map(|gap| gap.period.duration()).fold(self.longest_takeover_gap, Duration::max);
+        for gap in stretches.iter().filter(|stretch| stretch.fate == Fate::PictureInTakeoverGap) {
+            let whole = self.last_takeover_gaps.entry(camera).or_insert(gap.period);
+            *whole = if whole.end == gap.period.start { whole.hull(gap.period) } else { gap.period };
+            self.longest_takeover_gap = self.longest_takeover_gap.max(whole.duration());
+        }
         stretches
     }
 
@@ -237,7 +242,7 @@ mod tests {
 
     fn faults(stream: StreamEvidence, outages: &[TimeRange]) -> Vec<(Fate, TimeRange)> {
         let sub = StreamEvidence { name: "sub", at_hub: (0..2000).collect(), ..with_hole("recorded", true) };
-        let stretches = Tally::default().count(seconds(0..100), &[stream, sub], outages);
+        let stretches = Tally::default().count("till", seconds(0..100), &[stream, sub], outages);
         stretches.into_iter().map(|stretch| (stretch.fate, stretch.period)).collect()
     }
 
@@ -257,9 +262,18 @@ mod tests {
     fn a_camera_needs_some_stream_at_the_hub() {
         let hole = seconds(40..60);
         let mut tally = Tally::default();
-        let stretches = tally.count(seconds(0..100), &[with_hole("at_site", true)], &[]);
+        let stretches = tally.count("till", seconds(0..100), &[with_hole("at_site", true)], &[]);
         assert_eq!((stretches[0].fate, stretches[0].period), (Fate::PictureNotAtHub, hole));
-        tally.count(seconds(0..100), &[with_hole("host_down", false)], &[hole]);
+        tally.count("till", seconds(0..100), &[with_hole("host_down", false)], &[hole]);
+        assert_eq!(tally.longest_takeover_gap, Duration::from_secs(20));
+    }
+
+    #[test]
+    fn a_takeovers_gap_is_measured_across_two_periods() {
+        let mut tally = Tally::default();
+        for period in [seconds(0..50), seconds(50..100)] {
+            tally.count("till", period, &[with_hole("host_down", false)], &[seconds(40..60)]);
+        }
         assert_eq!(tally.longest_takeover_gap, Duration::from_secs(20));
     }
 }
