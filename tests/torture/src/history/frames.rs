@@ -17,6 +17,8 @@ use crate::ask::{self, list};
 const FRAME: Time = SECOND / FRAMES_PER_S;
 /// The report may be wrong by this share, and by a frame at each end of a recording.
 const TOLERANCE: f64 = 0.01;
+/// The site that stands by for the first one, in a layout with a pair.
+const PARTNER: usize = 1;
 
 impl<N: Lines> Player<N> {
     /// Exports all footage of a range from where the timeline says that it is, and compares its frames with the report.
@@ -35,14 +37,20 @@ impl<N: Lines> Player<N> {
         let mut found = 0;
         let mut short = Vec::new();
         for span in list(&coverage["spans"]) {
+            let (period, is_at_partner) = (period_of(span), span["source"] == "partner");
             let holder = match span["state"].as_str() {
                 Some("recorded" | "tail") => node,
-                Some("arriving" | "at_site") if span["source"] == "partner" => &self.stage.sites[1].agent,
+                // A partner that is out of service can't tell the hub what it has deleted since.
+                Some("arriving" | "at_site") if is_at_partner && self.sites[PARTNER].is_gone => {
+                    found += period.to - period.from;
+                    continue;
+                }
+                Some("arriving" | "at_site") if is_at_partner => &self.stage.sites[PARTNER].agent,
                 Some("arriving" | "at_site") => recorder,
                 _ => continue,
             };
-            let period = period_of(span);
-            let frames = exported_frames(holder, &camera, period)?;
+            let frames = exported_frames(holder, &camera, period)
+                .with_context(|| format!("export {span} of {} at {}", recorder.name, holder.name))?;
             let filled = (frames + 2) * FRAME;
             found += filled.min(period.to - period.from);
             if filled < period.to - period.from {
