@@ -164,13 +164,15 @@ pub(super) fn move_to_discarded(dir: &Path, file: &Path) -> Result<()> {
     layout::create_folder_synced(dir, &folder)?;
     let flat = file.strip_prefix(dir).unwrap_or(file).to_string_lossy().replace('/', "_");
     let target = folder.join(flat);
-    tracing::warn!(file = %file.display(), to = %target.display(), "moved a damaged file to `discarded/`");
     match service::disk_calls::rename(file, &target) {
-        Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
-            Err(ArchiveError::Io { what: "move aside", path: target, source })
+        Ok(()) => {
+            tracing::warn!(file = %file.display(), to = %target.display(), "moved a damaged file to `discarded/`");
         }
-        _ => layout::sync_folder(&folder),
+        // A segment that is lost with an object store has no file.
+        Err(source) if source.kind() == std::io::ErrorKind::NotFound => {}
+        Err(source) => return Err(ArchiveError::Io { what: "move aside", path: target, source }),
     }
+    layout::sync_folder(&folder)
 }
 
 impl ChangeGroup<'_> {
