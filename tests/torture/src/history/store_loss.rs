@@ -163,6 +163,10 @@ impl<N: Lines> Player<N> {
         let checked = self.stage.hubs[node].holdfast_of(None, "store verify --sample 0 --patience 1");
         let Ok(checked) = checked.map(|printed| printed.json) else { return false };
         let findings = list(&checked["findings"]);
+        self.tell(format_args!(
+            "a check of the store, which was lost at {lost_at}, finds {}",
+            checked["findings"]
+        ));
         let was_lost_with_store = |finding: &Value| {
             finding["is_repaired"] == false
                 && finding["footage"]["to_us"].as_i64().is_some_and(|end| end <= lost_at)
