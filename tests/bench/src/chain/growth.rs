@@ -24,6 +24,8 @@ const INDEX_MB: [f64; 2] = [20.0, 11.0];
 const INDEX_SLACK: f64 = 1.5;
 /// The most that journald keeps by default.
 const JOURNAL_MB: f64 = 4000.0;
+/// A year of the audit log, for each shop. The run makes up to 25,000 exports of a shop each day, and a record takes about 300 bytes.
+const AUDIT_MB: f64 = 365.0 * 25_000.0 * 300e-6;
 
 /// What a gauge may do.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -41,15 +43,16 @@ enum Rule {
 /// Returns the rule of a gauge, or `None` for one that only counts. Whatever has no line here has to be flat.
 fn rule_of(gauge: &str, role: Role, shops: usize) -> Option<Rule> {
     let streams = 2.0 * CAMERAS.len() as f64;
-    let index_mb =
-        if role == Role::Node { INDEX_MB[1] * streams * shops as f64 } else { INDEX_MB[0] * streams };
+    let served_shops = if role == Role::Node { shops as f64 } else { 1.0 };
+    let index_mb = INDEX_MB[usize::from(role == Role::Node)] * streams * served_shops;
     let (unit, folder) = gauge.split_once(':').unwrap_or((gauge, ""));
     Some(match (unit, folder.rsplit('/').next().unwrap_or_default()) {
         ("cpu_s", _) => return None,
         ("memory_mb", _) => Rule::Flat(16.0),
         ("open_files" | "threads" | "metric_series", _) => Rule::Level(8.0),
         ("open_tables", _) => Rule::Capped(256.0 + 64.0),
-        ("log_mb", _) | ("mb", "audit") => Rule::Grows { days: 365.0, limit: JOURNAL_MB },
+        ("log_mb", _) => Rule::Grows { days: 365.0, limit: JOURNAL_MB },
+        ("mb", "audit") => Rule::Grows { days: 365.0, limit: AUDIT_MB * served_shops },
         ("mb", "index") => Rule::Grows { days: INDEX_DAYS, limit: INDEX_SLACK * index_mb * INDEX_DAYS },
         // Each of five families merges its new tables at 16, and stops writes at 64.
         ("files", "index" | "control") => Rule::Capped(5.0 * 64.0),
