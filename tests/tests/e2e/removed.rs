@@ -1,7 +1,5 @@
 //! A shop closes: its site is removed and no longer reported. Then it reopens.
 
-use std::time::Instant;
-
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster;
 use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, play, site};
@@ -82,13 +80,13 @@ fn a_node_that_has_just_started_never_calls_a_removed_site_unknown() {
             format!("/sites/{site}/cameras/{}/coverage?from={from}", cluster::CAMERA),
         ];
         // The other nodes report within a moment, so it is asked without a pause.
-        let end = Instant::now() + PATIENCE;
+        let end = wire::clock::now() + PATIENCE;
         while let Some(error) = paths.iter().find_map(|path| other.get(path).err()) {
             ensure!(
                 !format!("{error:#}").contains("is known") && !format!("{error:#}").contains("is unknown"),
                 "{error:#}"
             );
-            ensure!(Instant::now() < end, "{error:#}");
+            ensure!(wire::clock::now() < end, "{error:#}");
         }
         cluster.stop()
     });
