@@ -238,16 +238,17 @@ impl<N: Lines> Player<N> {
         self.past.drop_snapshots_of_nodes();
         let node = &self.stage.hubs[0];
         let store = self.stage.store.as_ref().context("there is no store")?;
-        // Unless its configuration says otherwise, a rebuilt hub lets deletions wait for three days.
-        let wait = format!("\n[vault]\nshorten_after_s = {}\n", self.stage.wait() / SECOND);
         if self.stage.layout.locked {
             let before = format!("@{}", wire::clock::wall().0);
             store.forge_expiry()?;
             store.destroy()?;
-            store.rebuild_with(node, &format!("{LOCK}{wait}"), &["--as-of", &before])?;
+            store.rebuild_with(node, LOCK, &["--as-of", &before])?;
         } else {
-            store.rebuild_with(node, &wait, &[])?;
+            store.rebuild(node)?;
         }
+        // A rebuild writes a wait of three days into the configuration.
+        let line = |seconds: i64| format!("\nshorten_after_s = {seconds}\n");
+        node.change(|text| text.replace(&line(3 * 86_400), &line(self.stage.wait() / SECOND)))?;
         self.stage.start(Machine::Node(0))?;
         self.resume(0, self.began).map(Ok)
     }
