@@ -18,10 +18,10 @@ const JUDGED_FROM_S: f64 = 85.0 * 60.0;
 const DAY_S: f64 = 86_400.0;
 /// The guide's 30 days of retention, and the four for which entries outlast their footage.
 const INDEX_DAYS: f64 = 34.0;
-/// The index for each stream and day at a site with a full disk and at a node, as in the guide's sizing.
-const INDEX_MB: [f64; 2] = [30.0, 11.0];
-/// An index is larger than that until its tables are merged.
-const INDEX_SLACK: f64 = 1.25;
+/// The index for each stream and day at a site and at a node, as in the guide's sizing.
+const INDEX_MB: [f64; 2] = [20.0, 11.0];
+/// An index is larger than that until its tables are merged, and while a full disk deletes segments one by one.
+const INDEX_SLACK: f64 = 1.5;
 /// The most that journald keeps by default.
 const JOURNAL_MB: f64 = 4000.0;
 /// A year of the audit log, for each shop. The run makes fewer than 40,000 exports of a shop each day, and a record has up to 300 bytes.
