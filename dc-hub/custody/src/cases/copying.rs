@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, ensure};
 use api::status::human;
-use cluster::framing;
 use cluster::relay::{RelayStream, Streamed, call};
+use cluster::{framing, sharing};
 use decide::NodeId;
 use decide::control::cases::{CaseCommand, CaseFile, CaseId, CaseRecord, Place};
 use service::workers::Worker;
@@ -127,8 +127,12 @@ pub(super) async fn accept(cases: Cases, from: NodeId, id: CaseId, mut stream: R
 
 /// Names, sizes and fingerprints are those of this node's own control log.
 async fn receive(cases: &Cases, from: NodeId, id: CaseId, stream: &mut RelayStream) -> anyhow::Result<()> {
-    let state = cases.log.state();
-    let (case, folder) = (state.cases().get(&id).context("it doesn't know the case yet")?, cases.folder(&id));
+    let mut state = cases.log.state();
+    if state.cases().get(&id).is_none() {
+        // A new case can arrive before its entry. A refusal would send the copy to a node that is a worse place for it.
+        state = sharing::current(&cases.log).await?;
+    }
+    let (case, folder) = (state.cases().get(&id).context("it doesn't know the case")?, cases.folder(&id));
     let archive = cases.archive.clone();
     let free = tokio::task::spawn_blocking(move || archive.disk_status().first()?.free_bytes).await?;
     let needed = case.bytes().saturating_add(FREE_BYTES_MIN);
