@@ -86,6 +86,8 @@ pub(crate) struct Findings {
     pub(super) kept: Kept,
     /// The highest count of a lost mark, until the finding is on disk.
     pub(super) lost: Option<u64>,
+    /// Whether the finding was made in this run, and not read from the disk.
+    is_found_in_this_run: bool,
     /// This node's term when it was found, or at its start.
     own_term: u64,
     /// The term of a leader, elected since the finding, whose entries this node takes.
@@ -96,7 +98,8 @@ pub(crate) struct Findings {
 
 impl Findings {
     pub(super) fn new(me: NodeId, disk: DiskId, kept: Kept, own_term: u64) -> Self {
-        Self { me, disk, kept, lost: None, own_term, follows: None, peers: BTreeMap::new() }
+        let peers = BTreeMap::new();
+        Self { me, disk, kept, lost: None, is_found_in_this_run: false, own_term, follows: None, peers }
     }
 
     pub(super) fn note_for(&self, node: NodeId, own: Option<Mark>, voters: &Membership) -> Note {
@@ -139,11 +142,15 @@ impl Findings {
         note.ended.into_iter().for_each(|ended| self.end(ended));
     }
 
+    /// A finding from the disk is renewed, since a snapshot can bring back one that the others have dealt with already.
     fn find(&mut self, has_acted: bool, term: u64, random: impl FnOnce() -> u64) {
-        if self.kept.finding.is_none() {
-            self.kept.finding = Some(Finding { id: random(), has_acted, is_emptied: false });
-            (self.own_term, self.follows) = (term, None);
+        let earlier = self.kept.finding;
+        if earlier.is_some() && self.is_found_in_this_run {
+            return;
         }
+        let has_acted = has_acted || earlier.is_some_and(|finding| finding.has_acted);
+        self.kept.finding = Some(Finding { id: random(), has_acted, is_emptied: self.is_emptied() });
+        (self.own_term, self.follows, self.is_found_in_this_run) = (term, None, true);
     }
 
     pub(super) fn end(&mut self, ended: EndedGeneration) {
@@ -280,6 +287,27 @@ mod tests {
         back.findings.follow(5);
         assert!(!back.findings.note_applied(4) && back.findings.note_applied(5));
         assert!(back.findings.may_vote_for(None));
+    }
+
+    #[test]
+    fn a_node_that_goes_back_to_a_time_when_it_was_catching_up_needs_another_election() {
+        let mut leader = node(1);
+        let mut back = found(2, &mut leader);
+        back.findings.lost = None;
+        let snapshot = back.findings.kept.clone();
+        (0..2).for_each(|_| back.promises.add(|| 9));
+        tell(&back, &mut leader, 5);
+        assert!(leader.findings.is_elected_since(NodeId(2), 5));
+
+        let findings = Findings::new(NodeId(2), DiskId(2), snapshot, 4);
+        let mut again = Node { findings, promises: Promises::default() };
+        let note = leader.findings.note_for(NodeId(2), None, &voters());
+        again.findings.take_note((NodeId(1), DiskId(1)), &note, &again.promises, 4, || 78);
+        tell(&again, &mut leader, 5);
+        let note = tell(&leader, &mut again, 5);
+        assert!(!leader.findings.is_elected_since(NodeId(2), 5));
+        assert_eq!(again.findings.following(Some(&note), 5), Following::Refuse);
+        assert_eq!(again.findings.following(Some(&note), 6), Following::Accept);
     }
 
     #[test]
