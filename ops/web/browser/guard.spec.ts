@@ -113,7 +113,6 @@ for (const [size, viewport] of Object.entries({
     expect(clicks).toBeLessThanOrEqual(CLICKS_MAX);
 
     await press(clips.first(), 'Next frame');
-    await expect(clips.first().locator('video')).toHaveJSProperty('readyState', 4);
     await saveStill(page);
     await review(page);
     const { exports } = (await rig.api('GET', '/exports')) as Schemas['ExportList'];

@@ -70,14 +70,16 @@ async function loadFrames(address) {
 class Clip {
   /** Known after `loadIndex`. */
   index;
-  #loading;  /** @param {HTMLElement} section */
+  #loading;
+
+  /** @param {HTMLElement} section */
   constructor(section) {
     this.section = section;
     this.figure = section.querySelector("figure");
     this.video = section.querySelector("video");
     this.from = Number(section.dataset.from);
     this.to = Number(section.dataset.to);
-const times = JSON.parse(this.figure.dataset.times);
+    const times = JSON.parse(this.figure.dataset.times);
     this.hasTimes = times.length > 0;
     this.times = this.hasTimes ? times : [{ position_ms: 0, at_us: this.from }];
     const frame = Object.assign(element("div"), { className: "frame" });
@@ -128,7 +130,10 @@ const times = JSON.parse(this.figure.dataset.times);
   }
 
   async saveStill() {
-    const { video, shownUs } = this;
+    const { video } = this;
+    // The frame that somebody has just stepped to may still be on its way.
+    while (video.seeking && !video.error) await new Promise(requestAnimationFrame);
+    const { shownUs } = this;
     ensure(video.videoWidth && video.readyState >= video.HAVE_CURRENT_DATA, "there is no picture yet");
     const mark = this.figure.querySelector(".mark");
     const copy = mark ? ` (${"masked" in mark.dataset ? "masked" : "viewing"} copy)` : "";
