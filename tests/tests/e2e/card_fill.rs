@@ -226,8 +226,9 @@ fn await_filled(scene: &Scene, side: Side, camera: &str, period: Period) -> anyh
     let waited = wait_until("the gap is filled", FILL_PATIENCE, || {
         let timeline = timeline()?;
         let spans = spans(&timeline)?;
-        // A dead recorder's last segment stays unfinished.
-        let is_here = |span: &Value| span["state"] == "recorded" || span["state"] == "tail";
+        // A dead recorder's last segment stays unfinished. A tail from the card is still on its way.
+        let is_here =
+            |span: &Value| span["state"] == "recorded" || (span["state"] == "tail" && !is_from_card(span));
         Ok(spans.iter().any(is_from_card) && spans.iter().all(is_here))
     });
     let timeline = timeline()?;
