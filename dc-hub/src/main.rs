@@ -86,7 +86,7 @@ async fn run(file: &Path) -> anyhow::Result<()> {
         file,
         startup::run_startup_checks(file, config::load_hub(file), dc_hub::node::startup::check),
     )?;
-    service::allocator::keep_returning_free_memory();
+    service::allocator::keep_returning_free_memory(std::time::Duration::from_secs(10));
     let stop = cli::stop_signal()?;
     let reloads = Signals::listen(&[SignalKind::hangup(), SignalKind::user_defined1()])?;
     let identity = dc_hub::node::startup::node_identity(&config).map_err(anyhow::Error::msg)?;

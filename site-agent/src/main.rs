@@ -170,6 +170,7 @@ fn gateway_key(file: &Path, rotate: bool) -> anyhow::Result<()> {
 async fn run(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
     let config = cli::require_valid_config(file, startup::load_for_start(file))?;
+    service::allocator::keep_returning_free_memory(std::time::Duration::from_secs(60));
     let stop = cli::stop_or_restart_signal(&config.release.restart_signals())?;
     let reloads = Signals::listen(&config.release.reload_signals())?;
     agent::run(config, (reloads, file.to_owned()), stop).await

@@ -38,15 +38,16 @@ pub fn large_buffer(capacity: usize) -> Vec<u8> {
     buffer
 }
 
-/// For a program whose work moves between many threads. By itself glibc gives back only the free end of a heap, so each of up
-/// to eight heaps for a core stays as large as it ever was.
+/// Gives free memory back to the system at every `interval`. By itself glibc gives back only the free end of a heap, so each heap
+/// stays as large as it was at its busiest. A short interval costs page faults for the memory that is needed again.
 #[allow(unsafe_code)]
-pub fn keep_returning_free_memory() {
+#[cfg_attr(not(target_env = "gnu"), allow(unused_variables))]
+pub fn keep_returning_free_memory(interval: std::time::Duration) {
     #[cfg(target_env = "gnu")]
     {
-        let trim = || {
+        let trim = move || {
             loop {
-                std::thread::sleep(std::time::Duration::from_secs(10));
+                std::thread::sleep(interval);
                 // SAFETY: no memory is passed.
                 unsafe { libc::malloc_trim(0) };
             }
