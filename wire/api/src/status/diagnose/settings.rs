@@ -10,7 +10,7 @@ use crate::status::{AgentStatus, SiteLink, harmless_age_min, human};
 
 const REASONS_SHOWN: usize = 3;
 
-/// The time that a site gets after connecting to say how old its footage is.
+/// The time that a site gets to say how old its footage is, after connecting or after being sent on to its keeper.
 const FIRST_OUTLOOK_WITHIN: Duration = Duration::from_secs(30);
 
 /// The moment until which the limits on the age that a site delays may become due without being a problem.
@@ -32,9 +32,7 @@ impl SparedUntil {
         let Some(link) = link else { return Self(None) };
         match &link.outlook.retention {
             Some(applied) => Self::new(applied.oldest_us, applied.waiting_keep_s, now),
-            None => Self(
-                (link.connected && now < link.since_us + FIRST_OUTLOOK_WITHIN).then_some(UnixMicros::MAX),
-            ),
+            None => Self((now < link.since_us + FIRST_OUTLOOK_WITHIN).then_some(UnixMicros::MAX)),
         }
     }
 
@@ -106,5 +104,15 @@ mod tests {
         assert!(is_problem("keep_days_max", None));
         assert!(is_problem("keep_gb_max", Some(0)));
         assert!(is_problem("hours", Some(0)));
+    }
+
+    #[test]
+    fn a_new_site_is_spared_while_it_changes_to_its_keeper() {
+        let is_spared = |since_us| {
+            let link = SiteLink { connected: false, since_us, ..SiteLink::default() };
+            SparedUntil::at_hub(Some(&link), NOW).0.is_some()
+        };
+        assert!(is_spared(NOW - Duration::from_secs(1)));
+        assert!(!is_spared(NOW - FIRST_OUTLOOK_WITHIN));
     }
 }
