@@ -293,6 +293,7 @@ impl RetentionWorker {
             rules.holds.clone_from(&holds_state.holds);
             let context = PruningContext { archive: &self.archive, rules: &rules, pruning: &pruning, now };
             if !self.pruning.step(&context)? {
+                tracing::debug!(target: "archive::retention::pruning", "no more entries are due for pruning");
                 break;
             }
         }

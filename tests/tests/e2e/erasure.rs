@@ -176,6 +176,9 @@ fn restart_after(cluster: &mut Cluster, hours: u32) -> anyhow::Result<()> {
     cluster.set_variable(format!("FAKETIME=+{hours}h"));
     cluster.set_variable("FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned());
     cluster.daemons().try_for_each(|daemon| fs::write(daemon.store.join("clock-confirmed"), ""))?;
+    cluster.set_variable("HOLDFAST_LOG=info,openraft=off,archive::retention::pruning=debug".to_owned());
+    let length_of_log = |daemon: &Daemon| fs::read(&daemon.log).map_or(0, |log| log.len());
+    let logged = Vec::from_iter(cluster.daemons().map(length_of_log));
     let today = wall() + HOUR * hours;
     cluster.start_hub()?;
     cluster.start_agent(0)?;
@@ -186,12 +189,11 @@ fn restart_after(cluster: &mut Cluster, hours: u32) -> anyhow::Result<()> {
         }
         Ok(())
     })?;
-    // It waits for the holds at first, and says that it runs only after a round with them.
-    eventually("retention has made a round", PATIENCE, || {
-        for daemon in cluster.hubs.iter().chain([&*cluster.sites[0]]) {
-            let workers = &daemon.get("/status")?["workers"];
-            let has_run = |worker: &Value| worker["name"] == "retention" && worker["state"] == "running";
-            ensure!(workers.as_array().into_iter().flatten().any(has_run), "{}: {workers}", daemon.name);
+    // Pruning follows deletion, and may take several rounds of retention.
+    eventually("retention has pruned what is due", PATIENCE, || {
+        for (daemon, before) in cluster.daemons().zip(&logged).filter(|(daemon, _)| daemon.name != "shop-2") {
+            let log = fs::read_to_string(&daemon.log)?;
+            ensure!(log[*before..].contains("no more entries are due for pruning"), "{}", daemon.name);
         }
         Ok(())
     })
