@@ -238,13 +238,15 @@ impl<N: Lines> Player<N> {
         self.past.drop_snapshots_of_nodes();
         let node = &self.stage.hubs[0];
         let store = self.stage.store.as_ref().context("there is no store")?;
+        // Otherwise it takes the place of the node with the lowest id, which after a restore is another.
+        let name = format!("\n[hub]\nname = \"{}\"\n", node.name);
         if self.stage.layout.locked {
             let before = format!("@{}", wire::clock::wall().0);
             store.forge_expiry()?;
             store.destroy()?;
-            store.rebuild_with(node, LOCK, &["--as-of", &before])?;
+            store.rebuild_with(node, &format!("{LOCK}{name}"), &["--as-of", &before])?;
         } else {
-            store.rebuild(node)?;
+            store.rebuild_with(node, &name, &[])?;
         }
         // A rebuild writes a wait of three days into the configuration.
         let line = |seconds: i64| format!("\nshorten_after_s = {seconds}\n");

@@ -1,6 +1,7 @@
 //! Asks several nodes the same, and compares their answers with each other and with earlier ones.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
@@ -13,12 +14,24 @@ use super::stage::{MOVED, Stage};
 use super::{footage, streams};
 use crate::ask::{self, Reply, at_once};
 
+/// The time that a site gets to report its retention to a new keeper.
+const REPORTED_WITHIN: Duration = Duration::from_secs(30);
+
 /// What all nodes have answered, by path.
 pub(super) type Agreed = BTreeMap<String, Value>;
 
 /// With all nodes up: every read operation succeeds at each, with the same answer.
 pub(super) fn check_healthy(stage: &mut Stage, findings: &Findings) -> anyhow::Result<Agreed> {
     let nodes = stage.nodes();
+    // Until then the nodes agree that it isn't known, which is nothing to compare later answers with.
+    findings.check_by(wire::clock::now() + REPORTED_WITHIN, "every site has reported its retention", || {
+        for node in &nodes {
+            let status = node.get("/status")?;
+            let has_reported = |site: &str| status["sites"][site]["outlook"]["retention"].is_object();
+            ensure!(stage.sites.iter().all(|site| has_reported(&site.name)), "not to {}", node.name);
+        }
+        Ok(())
+    });
     let listeners =
         nodes.iter().map(|node| streams::Changes::follow(node)).collect::<anyhow::Result<Vec<_>>>()?;
     stage.run_export_job()?;
