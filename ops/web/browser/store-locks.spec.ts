@@ -8,6 +8,7 @@ test('the hub’s page says what the locks protect and keep, also with a dead no
   const section = page.getByRole('region', { name: 'Object store' });
   const isLocked = /Locked\s*Stolen credentials can't destroy footage: it is locked for at least 17 s ahead\./;
   await expect(section).toContainText(isLocked);
+  await section.getByText('Details', { exact: true }).click();
   await expect(section.locator('code', { hasText: 'dc-hub rebuild --as-of' })).toBeVisible();
   await expect(section).toContainText(/Locks checked\s*\d/);
   await review(page);
