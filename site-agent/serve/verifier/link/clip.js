@@ -136,7 +136,7 @@ class Clip {
     const { shownUs } = this;
     ensure(video.videoWidth && video.readyState >= video.HAVE_CURRENT_DATA, "there is no picture yet");
     const mark = this.figure.querySelector(".mark");
-    const copy = mark ? ` (${"masked" in mark.dataset ? "masked" : "viewing"} copy)` : "";
+    const copy = mark ? ` (${mark.hasAttribute("data-masked") ? "masked" : "viewing"} copy)` : "";
     const time = this.hasTimes ? caseTime(shownUs) : `${video.currentTime.toFixed(2)} s into the video`;
     const lines = [`${document.querySelector("main").dataset.site}, ${this.section.dataset.name}${copy}`, time];
     const still = await stillWithBand(video, lines);
