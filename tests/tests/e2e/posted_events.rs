@@ -179,9 +179,13 @@ fn a_sale_is_one_event_wherever_and_however_often_it_is_posted() {
         import_journal(at_site, scene.file("journal.csv").as_path(), &file)?;
 
         let hour = r#"{"kind": "alarm", "start": "-1h", "end": "now"}"#;
+        let began = wire::clock::now();
         let statuses =
             (0..8).map(|_| Ok(at_site.curl(EVENTS, &["-d", hour])?.0)).collect::<anyhow::Result<Vec<_>>>()?;
-        ensure!(statuses[0] == 201 && statuses[7] == 429, "480 records at once: {statuses:?}");
+        // An hour is 60 records. The burst of 300 is refilled at two a second, so a refusal may be followed by a success.
+        let allowed = (300 + 2 * (began.elapsed().as_secs() + 1)) / 60;
+        let refused = statuses.iter().filter(|status| **status == 429).count() as u64;
+        ensure!(statuses[0] == 201 && refused + allowed >= 8, "480 records at once: {statuses:?}");
         rig.stop()
     });
 }

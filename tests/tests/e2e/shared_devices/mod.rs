@@ -124,8 +124,12 @@ fn a_shop_behind_one_full_device_keeps_its_streams_and_is_taken_over() {
         device.await_site(cluster, PATIENCE)?;
         device.restart_with_standby_first(cluster)?;
         device.await_site(cluster, PATIENCE)?;
-        let protection = await_protection(cluster, &[&cameras[0]])?;
-        ensure!(protection == [Value::Null], "a full device is called protected");
+        // The device had room while the site was away, and the hub says so until its next probe.
+        eventually("the hub has found the device full", PATIENCE, || {
+            let protection = await_protection(cluster, &[&cameras[0]])?;
+            ensure!(protection == [Value::Null], "a full device is called protected");
+            Ok(())
+        })?;
         let killed = cluster.sites[0].kill()?;
         await_footage(&cluster.hubs[0], "till", killed)
     });
