@@ -3,14 +3,64 @@
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, play, site};
-use testbed::rig::{CameraPlan, wait_until};
+use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, ends, play, site, spans};
+use testbed::rig::{CameraPlan, eventually, wait_until};
 use wire::ReplicationMode;
 use wire::clock::wall;
 
 #[test]
 #[ignore = "long: a takeover of a minute; ops/test.sh --long"]
 fn a_takeover_by_route_follows_a_line_that_shrinks_and_grows() {
+    during_takeover(|scene| {
+        for (rate, expected) in
+            [("100mbit", "Recorded"), ("500kbit", "SubStreamOnly"), ("100mbit", "Recorded")]
+        {
+            await_till(scene, rate, expected)?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+#[ignore = "long: a takeover of half a minute; ops/test.sh --long"]
+fn a_main_stream_that_is_a_little_too_large_goes_on_until_the_sub_stream_begins() {
+    during_takeover(|scene| {
+        await_till(scene, "100mbit", "Recorded")?;
+        let from = wall();
+        await_till(scene, "2500kbit", "SubStreamOnly")?;
+        let recorded = |stream: &str| {
+            let path = format!("/sites/shop-1/cameras/till-1/coverage?stream={stream}&from={}", from.0);
+            let coverage = scene.rig.hubs[0].get(&path)?;
+            let recorded = spans(&coverage)?.iter().filter(|span| span["state"] == "recorded");
+            anyhow::Ok(Vec::from_iter(recorded.map(ends)))
+        };
+        eventually("the main stream reaches the sub stream's first picture", PATIENCE, || {
+            let (main, sub) = (recorded("main")?, recorded("sub")?);
+            let (sub_from, _) = sub.first().context("the sub stream is recorded")?;
+            // The standby tries the main stream again later.
+            let before = main.iter().rfind(|(from, _)| from <= sub_from);
+            let (_, main_until) = before.context("the main stream was recorded")?;
+            ensure!(main_until >= sub_from, "neither stream has {:?}", sub_from.since(*main_until));
+            Ok(())
+        })
+    });
+}
+
+#[test]
+fn a_shadow_drill_counts_the_frames_of_a_stream_that_stays_at_the_site() {
+    let camera = CameraPlan { replicate: ReplicationMode::OnDemand, ..camera("till-1") };
+    play(&[site("shop-1", vec![camera])], &STANDBY, |scene| {
+        scene.start()?;
+        scene.await_protected(0)?;
+        let drill = scene.holdfast(Side::Hub, 0, &["drill", "shop-1", "--shadow", "--for", "15s"])?;
+        ensure!(drill["ok"] == true && drill["frames_compared"].as_u64() > Some(0), "{drill:#}");
+        ensure!(drill.to_string().contains("counted instead of compared"), "{drill:#}");
+        Ok(())
+    });
+}
+
+/// Plays a scene in which a shop's recorder is dead, and its till has a main stream of 3 Mbit/s and a sub stream.
+fn during_takeover(then: impl FnOnce(&Scene) -> anyhow::Result<()>) {
     let cameras = vec![
         CameraPlan::new("door-1", "size=160x90,kbit=60"),
         CameraPlan::new("till-1", "size=640x360,kbit=3000"),
@@ -26,30 +76,17 @@ fn a_takeover_by_route_follows_a_line_that_shrinks_and_grows() {
         scene.await_protected(0)?;
         scene.await_recorded(Side::Hub, 0, wall(), 2.0)?;
         scene.rig.kill_agent(0)?;
-        for (rate, expected) in
-            [("100mbit", "Recorded"), ("500kbit", "SubStreamOnly"), ("100mbit", "Recorded")]
-        {
-            set_line(scene, rate)?;
-            wait_until(&format!("the till is {expected} at {rate}"), 2 * PATIENCE, || {
-                Ok(scene.why(0)?["protection"]["shop-1/till-1"] == expected)
-            })?;
-            scene.await_recorded(Side::Hub, 0, wall(), 3.0)?;
-        }
-        Ok(())
+        then(scene)
     });
 }
 
-#[test]
-fn a_shadow_drill_counts_the_frames_of_a_stream_that_stays_at_the_site() {
-    let camera = CameraPlan { replicate: ReplicationMode::OnDemand, ..camera("till-1") };
-    play(&[site("shop-1", vec![camera])], &STANDBY, |scene| {
-        scene.start()?;
-        scene.await_protected(0)?;
-        let drill = scene.holdfast(Side::Hub, 0, &["drill", "shop-1", "--shadow", "--for", "15s"])?;
-        ensure!(drill["ok"] == true && drill["frames_compared"].as_u64() > Some(0), "{drill:#}");
-        ensure!(drill.to_string().contains("counted instead of compared"), "{drill:#}");
-        Ok(())
-    });
+/// Sets the line's rate, and waits until the standby records the till as `expected`.
+fn await_till(scene: &Scene, rate: &str, expected: &str) -> anyhow::Result<()> {
+    set_line(scene, rate)?;
+    wait_until(&format!("the till is {expected} at {rate}"), 2 * PATIENCE, || {
+        Ok(scene.why(0)?["protection"]["shop-1/till-1"] == expected)
+    })?;
+    scene.await_recorded(Side::Hub, 0, wall(), 3.0)
 }
 
 fn set_line(scene: &Scene, rate: &str) -> anyhow::Result<()> {

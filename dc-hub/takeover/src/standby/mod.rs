@@ -28,6 +28,7 @@ mod config_store;
 mod full_devices;
 mod head_starts;
 mod modules;
+mod overlap;
 pub mod protection;
 mod recorders;
 mod round_trips;

@@ -5,13 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use api::status::StreamFindings;
 use archive::ArchiveError;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use decide::standby::StreamRole;
-use decide::{BootInstant, CameraId, Epoch, SiteId};
+use decide::{CameraId, Epoch, SiteId};
 use modules::Analysis;
 use recorder::recording::camera::{
     self, AllowedAddresses, CameraSessionOptions, DescribedSession, FailedLoginLimit, SiteLine,
@@ -26,10 +25,8 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::proto::RecordingState;
 use wire::{ReplicationMode, StreamId};
 
+use super::overlap::{Overlap, Progress};
 use super::{StandbyHostOptions, boot, site_spec};
-
-/// A sub stream goes on for this long beside the main stream that replaces it, so that nothing is lost if the line can't carry that.
-const OVERLAP: Duration = Duration::from_secs(15);
 
 /// Why a camera is not being recorded.
 #[derive(Debug, thiserror::Error)]
@@ -67,8 +64,8 @@ pub(super) struct Recorders {
 struct CameraRecording {
     stream: StreamId,
     on: bool,
-    /// The stream that this one replaces, and until when that goes on.
-    outgoing: Option<(StreamId, BootInstant)>,
+    /// The stream that this one replaces, while that goes on.
+    outgoing: Option<Overlap>,
 }
 
 struct PreparedConnection {
@@ -191,11 +188,14 @@ impl Recorders {
     }
 
     /// Changes a camera's recording or head start to another stream, or ends it because the line has no room for any.
+    ///
+    /// A main stream goes on beside the sub stream only if this `is_only_change`. Several would leave the sub streams no room.
     pub(super) async fn switch(
         &mut self,
         accepted: &StandbyConfig,
         id: &CameraId,
         which: Option<StreamRole>,
+        is_only_change: bool,
     ) -> Result<(), BeginError> {
         let was_ahead = self.head_starts.remove(id).is_some();
         let Some(which) = which else {
@@ -216,28 +216,47 @@ impl Recorders {
         if stream.id == old {
             return Ok(());
         }
-        let overlaps = which == StreamRole::Main && !camera.single_session;
+        let outgoing = self.cameras.get(id).and_then(|recorded| recorded.outgoing.as_ref());
+        let is_still_recorded = outgoing.is_some_and(|outgoing| outgoing.stream == stream.id);
+        let overlaps =
+            !camera.single_session && (which == StreamRole::Main || (is_only_change && !is_still_recorded));
         self.status(id).iter().for_each(|status| status.observer.set_stands_in(false));
         if !overlaps {
             self.server(accepted).stop_stream(&old, StopReason::Stopped);
         }
         self.record(accepted, id, which).await.inspect_err(|_| self.end(id, StopReason::Stopped))?;
         if let Some(recorded) = self.cameras.get_mut(id).filter(|_| overlaps) {
-            recorded.outgoing = Some((old, boot() + OVERLAP));
+            recorded.outgoing = Some(Overlap::begin(old, which, boot()));
         }
         Ok(())
     }
 
-    /// Stops the sub streams whose main streams have had their time.
+    /// Stops the replaced streams that are no longer needed.
     pub(super) fn end_overlaps(&mut self) {
         let Some(server) = &self.server else { return };
         for (id, recorded) in &mut self.cameras {
-            if let Some((stream, _)) = recorded.outgoing.take_if(|(_, until)| *until <= boot()) {
-                server.stop_stream(&stream, StopReason::Stopped);
+            let progress = |overlap: &Overlap| {
+                let old = server.statuses().get(&overlap.stream)?;
+                let new = server.statuses().get(&recorded.stream)?;
+                Some(Progress {
+                    old_until: old.last_durable_us,
+                    new_state: new.state,
+                    new_since: new.since_us,
+                })
+            };
+            if let Some(overlap) =
+                recorded.outgoing.take_if(|overlap| overlap.is_over(boot(), progress(overlap)))
+            {
+                server.stop_stream(&overlap.stream, StopReason::Stopped);
                 // The camera may have had no session for both.
                 server.connect_now(&[id.local().to_owned()].into());
             }
         }
+    }
+
+    /// Whether a stream that the line was too slow for still goes on.
+    pub(super) fn is_overlap_filling_line(&self) -> bool {
+        self.cameras.values().filter_map(|recorded| recorded.outgoing.as_ref()).any(Overlap::fills_line)
     }
 
     /// How the streams of recordings and head starts have arrived.
@@ -356,8 +375,8 @@ impl Recorders {
         if let (Some(recorded), Some(server)) = (self.cameras.get_mut(id), &self.server) {
             recorded.on = false;
             server.stop_stream(&recorded.stream, reason);
-            if let Some((stream, _)) = recorded.outgoing.take() {
-                server.stop_stream(&stream, reason);
+            if let Some(overlap) = recorded.outgoing.take() {
+                server.stop_stream(&overlap.stream, reason);
             }
         }
     }
@@ -399,7 +418,7 @@ impl Recorders {
         self.beats += 1;
         let statuses = server.statuses().snapshot();
         let camera = |(id, recorded): (&CameraId, &CameraRecording)| {
-            let stream = recorded.outgoing.as_ref().map_or(&recorded.stream, |(stream, _)| stream);
+            let stream = recorded.outgoing.as_ref().map_or(&recorded.stream, |overlap| &overlap.stream);
             camera_beat(id, recorded, statuses.get(stream))
         };
         Some(Heartbeat {

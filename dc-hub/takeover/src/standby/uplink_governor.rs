@@ -35,7 +35,7 @@ pub(super) struct LineSample<'a> {
     pub(super) round_trip: Duration,
     /// Probes wait in a queue, or a gateway says that its uplink is full.
     pub(super) is_congested: bool,
-    /// The line is down or this node is late, so that delays say nothing about the line's rate.
+    /// The line is down, this node is late or a replaced stream still fills the line, so that delays say nothing about its rate.
     pub(super) is_void: bool,
 }
 

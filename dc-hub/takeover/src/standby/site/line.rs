@@ -50,7 +50,9 @@ impl SiteTask {
             round_trip: self.routes.round_trip(),
             is_congested: self.routes.is_congested()
                 || links.iter().any(|link| link.is_uplink_full() && is_used(link)),
-            is_void: is_down || self.shared.options.load.is_late(),
+            is_void: is_down
+                || self.shared.options.load.is_late()
+                || self.recorders.is_overlap_filling_line(),
         };
         if demand.open.is_empty() && self.runner.authority().is_none() {
             self.governor = UplinkGovernor::default();
@@ -75,9 +77,11 @@ impl SiteTask {
     async fn switch_streams(&mut self) {
         let Some(accepted) = &self.accepted else { return };
         let budget_bps = self.governor.budget_bps();
-        for (camera, stream) in self.runner.refit(budget_bps.map(BitsPerSecond), self.routes.answering()) {
+        let changes = self.runner.refit(budget_bps.map(BitsPerSecond), self.routes.answering());
+        let is_only_change = changes.len() == 1;
+        for (camera, stream) in changes {
             tracing::info!(%camera, ?stream, budget_bps, "standby changes the camera's stream to fit the site's line");
-            if let Err(error) = self.recorders.switch(accepted, &camera, stream).await {
+            if let Err(error) = self.recorders.switch(accepted, &camera, stream, is_only_change).await {
                 tracing::error!(%camera, %error, "standby can't record");
                 self.retry_at.insert(camera, boot() + RETRY_INTERVAL);
             }
