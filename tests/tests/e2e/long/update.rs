@@ -357,7 +357,11 @@ impl Installation {
                 Ok(why["known"]["placement"] == keeper.name && is_protected)
             })?;
         }
-        let report = self.rig.hubs[self.rig.keeper(0)?].holdfast("drill --all --shadow --for 8s")?;
+        // Nodes before 634ffe54 need 15 s of silence if the standby has only just moved, as it may have above.
+        let is_quick = self.release == Release::Fifth || self.rig.hubs.iter().all(|node| node.is_current());
+        let length = if is_quick { "8s" } else { "20s" };
+        let report =
+            self.rig.hubs[self.rig.keeper(0)?].holdfast(&format!("drill --all --shadow --for {length}"))?;
         ensure!(
             report["cameras"] == 3 * self.rig.sites[0].cameras.len()
                 && report["frames_compared"].as_u64() > Some(0),
