@@ -1,12 +1,13 @@
 //! A standby on a direct route keeps within the site's line, and a drill needs none of the site's footage.
 
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, ends, play, site, spans};
 use testbed::rig::{CameraPlan, eventually, wait_until};
-use wire::ReplicationMode;
 use wire::clock::wall;
+use wire::{ReplicationMode, UnixMicros};
 
 #[test]
 #[ignore = "long: a takeover of a minute; ops/test.sh --long"]
@@ -22,27 +23,33 @@ fn a_takeover_by_route_follows_a_line_that_shrinks_and_grows() {
 }
 
 #[test]
-#[ignore = "long: a takeover of half a minute; ops/test.sh --long"]
+#[ignore = "long: a takeover of a minute and a half; ops/test.sh --long"]
 fn a_main_stream_that_is_a_little_too_large_goes_on_until_the_sub_stream_begins() {
     during_takeover(|scene| {
-        await_till(scene, "100mbit", "Recorded")?;
-        let from = wall();
-        await_till(scene, "2500kbit", "SubStreamOnly")?;
-        let recorded = |stream: &str| {
+        let recorded = |stream: &str, from: UnixMicros| {
             let path = format!("/sites/shop-1/cameras/till-1/coverage?stream={stream}&from={}", from.0);
             let coverage = scene.rig.hubs[0].get(&path)?;
             let recorded = spans(&coverage)?.iter().filter(|span| span["state"] == "recorded");
             anyhow::Ok(Vec::from_iter(recorded.map(ends)))
         };
-        eventually("the main stream reaches the sub stream's first picture", PATIENCE, || {
-            let (main, sub) = (recorded("main")?, recorded("sub")?);
-            let (sub_from, _) = sub.first().context("the sub stream is recorded")?;
-            // The standby tries the main stream again later.
-            let before = main.iter().rfind(|(from, _)| from <= sub_from);
-            let (_, main_until) = before.context("the main stream was recorded")?;
-            ensure!(main_until >= sub_from, "neither stream has {:?}", sub_from.since(*main_until));
-            Ok(())
-        })
+        for change in ["the first change", "a change to a stream that was recorded before"] {
+            await_till(scene, "100mbit", "Recorded")?;
+            wait_until("only the main stream is recorded", PATIENCE, || {
+                Ok(recorded("sub", wall() - Duration::from_secs(4))?.is_empty())
+            })?;
+            let from = wall();
+            await_till(scene, "2500kbit", "SubStreamOnly")?;
+            eventually(&format!("the main stream reaches the sub stream in {change}"), PATIENCE, || {
+                let (main, sub) = (recorded("main", from)?, recorded("sub", from)?);
+                let (sub_from, _) = sub.first().context("the sub stream is recorded")?;
+                // The standby tries the main stream again later.
+                let before = main.iter().rfind(|(from, _)| from <= sub_from);
+                let (_, main_until) = before.context("the main stream was recorded")?;
+                ensure!(main_until >= sub_from, "neither stream has {:?}", sub_from.since(*main_until));
+                Ok(())
+            })?;
+        }
+        Ok(())
     });
 }
 

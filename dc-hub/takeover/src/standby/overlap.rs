@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use decide::BootInstant;
 use decide::standby::StreamRole;
+use recorder::recording::virtual_server::StreamStatus;
 use wire::proto::RecordingState;
 use wire::{StreamId, UnixMicros};
 
@@ -18,25 +19,24 @@ pub(super) struct Overlap {
     pub(super) stream: StreamId,
     replaced_by: StreamRole,
     until: BootInstant,
-}
-
-/// How far both streams of an overlap have come.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Progress {
-    /// The time of the last frame that is stored of the old stream.
-    pub(super) old_until: Option<UnixMicros>,
-    pub(super) new_state: RecordingState,
-    /// When the new stream took that state.
-    pub(super) new_since: UnixMicros,
+    /// What the new stream's status says of an earlier time is left from its last recording.
+    began: UnixMicros,
+    /// The new stream is known to be stored from this time on.
+    new_from: Option<UnixMicros>,
 }
 
 impl Overlap {
-    pub(super) fn begin(stream: StreamId, replaced_by: StreamRole, now: BootInstant) -> Self {
+    pub(super) fn begin(
+        stream: StreamId,
+        replaced_by: StreamRole,
+        now: BootInstant,
+        began: UnixMicros,
+    ) -> Self {
         let longest = match replaced_by {
             StreamRole::Main => SUB_GOES_ON,
             StreamRole::Sub => MAIN_GOES_ON,
         };
-        Self { stream, replaced_by, until: now + longest }
+        Self { stream, replaced_by, until: now + longest, began, new_from: None }
     }
 
     /// Whether the stream that goes on is one that the line was too slow for.
@@ -44,45 +44,74 @@ impl Overlap {
         self.replaced_by == StreamRole::Sub
     }
 
-    pub(super) fn is_over(&self, now: BootInstant, progress: Option<Progress>) -> bool {
-        let has_served = |progress: Progress| match progress.new_state {
-            RecordingState::Recording => progress.old_until >= Some(progress.new_since),
-            // The camera may have no session for both.
-            RecordingState::Down | RecordingState::Refused => true,
-            _ => false,
-        };
-        self.until <= now || (self.fills_line() && progress.is_some_and(has_served))
+    /// Takes note of how far both streams have come, and returns whether the old one can stop.
+    pub(super) fn review(&mut self, now: BootInstant, old: &StreamStatus, new: &StreamStatus) -> bool {
+        self.new_from = self.new_from.or(new.last_durable_us.filter(|at| *at >= self.began));
+        let has_reached_new = self.new_from.is_some() && old.last_durable_us >= self.new_from;
+        // The camera may have no session for both.
+        let has_new_failed =
+            matches!(new.state, RecordingState::Down | RecordingState::Refused) && new.since_us >= self.began;
+        self.until <= now || (self.fills_line() && (has_reached_new || has_new_failed))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use RecordingState::{Connecting, Recording, Refused};
+
     use super::*;
 
-    fn is_over(replaced_by: StreamRole, seconds: u64, new_state: RecordingState, old_until: i64) -> bool {
-        let began = BootInstant::default();
-        let overlap = Overlap::begin(StreamId::new("till-1", "old").unwrap(), replaced_by, began);
-        let progress =
-            Progress { old_until: Some(UnixMicros(old_until)), new_state, new_since: UnixMicros(100) };
-        overlap.is_over(began + Duration::from_secs(seconds), Some(progress))
+    /// An overlap that begins at second 100.
+    fn overlap(replaced_by: StreamRole) -> Overlap {
+        Overlap::begin(StreamId::new("till-1", "old").unwrap(), replaced_by, boot(100), wall(100))
+    }
+
+    fn boot(second: u64) -> BootInstant {
+        BootInstant(second * 1_000_000)
+    }
+
+    fn wall(second: i64) -> UnixMicros {
+        UnixMicros(second * 1_000_000)
+    }
+
+    fn stream(state: RecordingState, since: i64, stored_until: Option<i64>) -> StreamStatus {
+        StreamStatus {
+            state,
+            since_us: wall(since),
+            last_durable_us: stored_until.map(wall),
+            ..StreamStatus::default()
+        }
+    }
+
+    fn stored_until(second: i64) -> StreamStatus {
+        stream(Recording, 0, Some(second))
     }
 
     #[test]
     fn a_main_stream_ends_once_it_has_reached_the_first_picture_of_the_sub_stream() {
-        assert!(!is_over(StreamRole::Sub, 1, RecordingState::Connecting, 200));
-        assert!(!is_over(StreamRole::Sub, 4, RecordingState::Recording, 99));
-        assert!(is_over(StreamRole::Sub, 2, RecordingState::Recording, 100));
+        let mut overlap = overlap(StreamRole::Sub);
+        assert!(!overlap.review(boot(101), &stored_until(99), &stream(Connecting, 100, None)));
+        assert!(!overlap.review(boot(102), &stored_until(101), &stored_until(102)));
+        assert!(overlap.review(boot(104), &stored_until(102), &stored_until(104)));
+    }
+
+    #[test]
+    fn an_earlier_recording_of_the_sub_stream_counts_for_nothing() {
+        for earlier in [stored_until(50), stream(Refused, 50, None)] {
+            assert!(!overlap(StreamRole::Sub).review(boot(101), &stored_until(99), &earlier));
+        }
     }
 
     #[test]
     fn a_main_stream_ends_if_it_is_too_slow_or_keeps_the_sub_stream_out() {
-        assert!(is_over(StreamRole::Sub, 5, RecordingState::Recording, 99));
-        assert!(is_over(StreamRole::Sub, 1, RecordingState::Refused, 0));
+        assert!(overlap(StreamRole::Sub).review(boot(105), &stored_until(99), &stored_until(105)));
+        assert!(overlap(StreamRole::Sub).review(boot(101), &stored_until(99), &stream(Refused, 101, None)));
     }
 
     #[test]
     fn a_sub_stream_goes_on_until_the_main_stream_has_proved_itself() {
-        assert!(!is_over(StreamRole::Main, 14, RecordingState::Recording, 200));
-        assert!(is_over(StreamRole::Main, 15, RecordingState::Recording, 200));
+        let mut overlap = overlap(StreamRole::Main);
+        assert!(!overlap.review(boot(114), &stored_until(114), &stored_until(114)));
+        assert!(overlap.review(boot(115), &stored_until(115), &stored_until(115)));
     }
 }

@@ -25,7 +25,7 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::proto::RecordingState;
 use wire::{ReplicationMode, StreamId};
 
-use super::overlap::{Overlap, Progress};
+use super::overlap::Overlap;
 use super::{StandbyHostOptions, boot, site_spec};
 
 /// Why a camera is not being recorded.
@@ -226,7 +226,7 @@ impl Recorders {
         }
         self.record(accepted, id, which).await.inspect_err(|_| self.end(id, StopReason::Stopped))?;
         if let Some(recorded) = self.cameras.get_mut(id).filter(|_| overlaps) {
-            recorded.outgoing = Some(Overlap::begin(old, which, boot()));
+            recorded.outgoing = Some(Overlap::begin(old, which, boot(), wire::clock::wall()));
         }
         Ok(())
     }
@@ -235,18 +235,11 @@ impl Recorders {
     pub(super) fn end_overlaps(&mut self) {
         let Some(server) = &self.server else { return };
         for (id, recorded) in &mut self.cameras {
-            let progress = |overlap: &Overlap| {
-                let old = server.statuses().get(&overlap.stream)?;
-                let new = server.statuses().get(&recorded.stream)?;
-                Some(Progress {
-                    old_until: old.last_durable_us,
-                    new_state: new.state,
-                    new_since: new.since_us,
-                })
+            let status = |stream: &StreamId| server.statuses().get(stream).unwrap_or_default();
+            let is_over = |overlap: &mut Overlap| {
+                overlap.review(boot(), &status(&overlap.stream), &status(&recorded.stream))
             };
-            if let Some(overlap) =
-                recorded.outgoing.take_if(|overlap| overlap.is_over(boot(), progress(overlap)))
-            {
+            if let Some(overlap) = recorded.outgoing.take_if(is_over) {
                 server.stop_stream(&overlap.stream, StopReason::Stopped);
                 // The camera may have had no session for both.
                 server.connect_now(&[id.local().to_owned()].into());
