@@ -248,9 +248,11 @@ impl<N: Lines> Player<N> {
         } else {
             store.rebuild_with(node, &name, &[])?;
         }
-        // A rebuild writes a wait of three days into the configuration.
-        let line = |seconds: i64| format!("\nshorten_after_s = {seconds}\n");
-        node.change(|text| text.replace(&line(3 * 86_400), &line(self.stage.wait() / SECOND)))?;
+        // A rebuild keeps the wait that the hub's configuration had, and otherwise writes one of three days.
+        let wait_s = self.stage.wait() / SECOND;
+        if !std::fs::read_to_string(&node.config)?.contains(&format!("\nshorten_after_s = {wait_s}\n")) {
+            node.set_wait(wait_s.try_into()?)?;
+        }
         self.stage.start(Machine::Node(0))?;
         self.resume(0, self.began).map(Ok)
     }
