@@ -18,9 +18,9 @@ use crate::shop_footage::{StreamAt, periods_with};
 /// A shop is locked out if none of its pictures of this long has reached the hub.
 const SILENT_FOR: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_secs(10);
-/// Frees the lines for the shops' answers, and tells the standbys their rate, as `site-updates.md` says.
+/// Frees the lines for the shops' answers, and gives the standbys half of each, as `site-updates.md` says.
 const QUIET_PROFILE: &str =
-    "[[profile]]\nname = \"update\"\nreplicate = \"on_demand\"\nreplicate_sub = \"live\"\nuplink_mbit = 10\n";
+    "[[profile]]\nname = \"update\"\nreplicate = \"on_demand\"\nreplicate_sub = \"live\"\nuplink_mbit = 5\n";
 
 pub(super) fn play(run: &Run<'_>, packages: &Path) -> anyhow::Result<()> {
     let chain = run.chain;
