@@ -239,14 +239,18 @@ impl<N: Lines> Player<N> {
         let node = &self.stage.hubs[0];
         let store = self.stage.store.as_ref().context("there is no store")?;
         // Otherwise it takes the place of the node with the lowest id, which after a restore is another.
-        let name = format!("\n[hub]\nname = \"{}\"\n", node.name);
+        // The whole section is given, since a rebuild adds nothing to it, and sites need its port.
+        let config = std::fs::read_to_string(&node.config)?;
+        let settings = config.lines().skip_while(|line| *line != "[hub]").skip(1);
+        let settings = Vec::from_iter(settings.take_while(|line| !line.starts_with('[')));
+        let hub = format!("\n[hub]\n{}\n", settings.join("\n"));
         if self.stage.layout.locked {
             let before = format!("@{}", wire::clock::wall().0);
             store.forge_expiry()?;
             store.destroy()?;
-            store.rebuild_with(node, &format!("{LOCK}{name}"), &["--as-of", &before])?;
+            store.rebuild_with(node, &format!("{LOCK}{hub}"), &["--as-of", &before])?;
         } else {
-            store.rebuild_with(node, &name, &[])?;
+            store.rebuild_with(node, &hub, &[])?;
         }
         // A rebuild keeps the wait that the hub's configuration had, and otherwise writes one of three days.
         let wait_s = self.stage.wait() / SECOND;
