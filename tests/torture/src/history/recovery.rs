@@ -253,9 +253,10 @@ impl<N: Lines> Player<N> {
             store.rebuild_with(node, &hub, &[])?;
         }
         // A rebuild keeps the wait that the hub's configuration had, and otherwise writes one of three days.
-        let wait_s = self.stage.wait() / SECOND;
-        if !std::fs::read_to_string(&node.config)?.contains(&format!("\nshorten_after_s = {wait_s}\n")) {
-            node.set_wait(wait_s.try_into()?)?;
+        let line = |seconds: i64| format!("\nshorten_after_s = {seconds}\n");
+        let (written, wanted) = (line(3 * 86_400), line(self.stage.wait() / SECOND));
+        if std::fs::read_to_string(&node.config)?.contains(&written) {
+            node.change(|text| text.replace(&written, &wanted))?;
         }
         self.stage.start(Machine::Node(0))?;
         self.resume(0, self.began).map(Ok)
