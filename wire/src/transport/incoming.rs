@@ -16,10 +16,13 @@ use quinn_proto::ConnectionId;
 use quinn_proto::crypto::{Keys, ServerConfig, Session, UnsupportedVersion};
 use quinn_proto::transport_parameters::TransportParameters;
 use rustls::client::danger::HandshakeSignatureValid;
+use rustls::crypto::CryptoProvider;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert, WebPkiClientVerifier};
 use rustls::sign::CertifiedKey;
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use rustls::{
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, NamedGroup, SignatureScheme,
+};
 use rustls_pki_types::{CertificateDer, UnixTime};
 
 use super::certificate_time::CertificateTime;
@@ -74,6 +77,14 @@ pub(super) fn over_tcp(identity: &Identity, has_tunnels: bool) -> Result<rustls:
     config(identity, tcp_client_kind, protocols.map(Vec::from).collect())
 }
 
+/// Returns the algorithms without the key exchange on P-384, which a server of rustls chooses whenever it can. That would cost every
+/// connection a second hello and many times the CPU time, and all our programs begin with X25519.
+fn listener_provider() -> Arc<CryptoProvider> {
+    let mut provider = Arc::unwrap_or_clone(crypto_provider());
+    provider.kx_groups.retain(|group| group.name() != NamedGroup::secp384r1);
+    Arc::new(provider)
+}
+
 fn config(
     identity: &Identity,
     classify: Classify,
@@ -83,7 +94,7 @@ fn config(
     let chain = WebPkiClientVerifier::builder_with_provider(identity.roots(), crypto_provider()).build()?;
     let ours = identity.certified_key();
     let mut config = rustls::ServerConfig::builder_with_details(
-        crypto_provider(),
+        listener_provider(),
         Arc::new(CertificateTime::of_listener()),
     )
     .with_protocol_versions(&[&rustls::version::TLS13])?

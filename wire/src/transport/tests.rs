@@ -226,6 +226,22 @@ async fn a_hub_on_every_address_is_reached_over_both_families() {
     }
 }
 
+#[test]
+fn a_hub_takes_the_key_exchange_that_a_site_begins_with() {
+    let authority = Authority::new();
+    let hub = incoming::over_tcp(&authority.identity(for_hub("hub-1")), false).unwrap();
+    let site = tls::caller_over_tcp(&authority.identity(for_site("shop-7")), ALPN).unwrap();
+    let mut hub = rustls::ServerConnection::new(Arc::new(hub)).unwrap();
+    let mut site = rustls::ClientConnection::new(Arc::new(site), HUB_NAME.try_into().unwrap()).unwrap();
+    let mut hello = Vec::new();
+    site.write_tls(&mut hello).unwrap();
+    hub.read_tls(&mut hello.as_slice()).unwrap();
+    hub.process_new_packets().unwrap();
+    assert_eq!(hub.handshake_kind(), Some(rustls::HandshakeKind::Full));
+    let group = hub.negotiated_key_exchange_group().map(|group| group.name());
+    assert_eq!(group, Some(rustls::NamedGroup::X25519));
+}
+
 #[tokio::test]
 async fn a_site_without_certificate_is_refused() {
     let authority = Authority::new();
