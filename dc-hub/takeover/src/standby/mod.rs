@@ -10,6 +10,7 @@
 //! | `facts` | the part of a configuration that goes to the control log | addresses, passwords |
 //! | `head_starts` | what the head starts of all sites share | when one begins |
 //! | `modules` | runs the cameras' modules, and exchanges their states | what a state means |
+//! | `overlap` | how long a replaced stream goes on (pure) | why it is replaced |
 //! | `protection` | whether each camera could be recorded by the standby | |
 //! | `recorders` | records the cameras of one site | why |
 //! | `route`, `routes` | the ways to a site's cameras: direct, and through each gateway | what is recorded |
