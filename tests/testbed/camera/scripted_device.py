@@ -181,8 +181,10 @@ class Connection:
             await asyncio.sleep(device.settings.delays_s.get(method, 0))
         finally:
             device.describing -= method == "DESCRIBE"
-        if method == "DESCRIBE":
+        # A client that was hung up on repeats its SETUP on a new connection, which has seen no DESCRIBE.
+        if method in ("DESCRIBE", "SETUP"):
             self.path = url.split("/")[3]
+        if method == "DESCRIBE":
             if self.path in device.settings.forbidden:
                 return self.refusal(device.settings.forbidden[self.path])
             return 200, f"Content-Base: {url}/\r\nContent-Length: {len(DESCRIPTION)}\r\n\r\n{DESCRIPTION}"
