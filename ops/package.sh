@@ -2,26 +2,37 @@
 # Builds the Debian packages of the hub, the site agent and the camera gateway: target/holdfast-{hub,site,gateway}_*.deb
 #
 #   ops/package.sh [--for-tests] [--arm64]
+#   ops/package.sh --programs
 #
 #   --for-tests  from the unoptimised programs, into target/debug
 #   --arm64      for 64-bit ARM, on an x86-64 machine; into the folder arm64 below the usual one
+#   --programs   builds only the optimised programs, and prints their folder
 set -euo pipefail
 cd "$(dirname "$0")/.."
 profile=release folder=release output=target compression=() arm64=false
+programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway --bin holdfast-installer)
+build_optimised() {
+    export HOLDFAST_ROCKSDB_OPT_LEVEL=2
+    . ops/env.sh
+    cargo build --locked --release "${programs[@]}"
+}
+if [ "$*" = --programs ]; then
+    build_optimised >&2
+    echo "$PWD/target/release"
+    exit
+fi
 for argument in "$@"; do
     case $argument in
         --for-tests) profile=dev folder=debug output=target/debug compression=(--fast --compress-type gzip) ;;
         --arm64) arm64=true ;;
         *)
-            echo "usage: ops/package.sh [--for-tests] [--arm64]" >&2
+            echo "usage: ops/package.sh [--for-tests] [--arm64] | --programs" >&2
             exit 2
             ;;
     esac
 done
 [ $profile = dev ] || export HOLDFAST_ROCKSDB_OPT_LEVEL=2
 ops/setup.sh --packages
-build=(build --locked --profile "$profile" --workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway
-    --bin holdfast-installer)
 holdfast=("target/$folder/holdfast") target=()
 if $arm64; then
     ops/setup.sh --arm64
@@ -34,14 +45,13 @@ if $arm64; then
     HOLDFAST_ROCKSDB_OPT_LEVEL=$level CARGO_BUILD_TARGET=$triple CXX=aarch64-linux-gnu-g++ . ops/env.sh
     # Debian's Rust, since its library for arm64 is a package like the linker.
     RUSTC=/usr/bin/rustc CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc \
-        /usr/bin/cargo "${build[@]}" "${target[@]}"
+        /usr/bin/cargo build --locked --profile "$profile" "${programs[@]}" "${target[@]}"
 elif [ $profile = dev ]; then
     . ops/env.sh
     # Exactly the demo's build: for any other set of programs, cargo compiles most of the workspace again.
     ops/setup.sh
 else
-    . ops/env.sh
-    cargo "${build[@]}"
+    build_optimised
 fi
 
 made=target/package

@@ -87,7 +87,7 @@ ops/scripts/test-servers.sh --garage
 for need in "${needs[@]}"; do
     case $need in
         release) ops/release.sh --for-tests --arm64 >/dev/null ;;
-        optimised) ops/scripts/optimised.sh >/dev/null ;;
+        optimised) ops/package.sh --programs >/dev/null ;;
         analytics) ops/scripts/test-analytics.sh ;;
         *) ops/scripts/release-cache.sh "$need" >/dev/null ;;
     esac

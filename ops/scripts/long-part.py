@@ -28,7 +28,7 @@ NEEDS = {
     "d11159c3": r"d11159c3",
     "634ffe54": r"634ffe54",
     "release": r" release::|e2e::long::(arm64|containers)::",
-    "optimised": r"e2e::long::fleet::",
+    "optimised": r"e2e::long::(fleet::|update::.*_under_load_)",
     "analytics": r"e2e::long::real_footage::",
 }
 
@@ -37,8 +37,13 @@ def minutes(tests: list[str]) -> float:
     return sum(next(time for pattern, time in MINUTES.items() if re.search(pattern, test)) for test in tests)
 
 
-def need(test: str) -> str:
-    return next((name for name, pattern in NEEDS.items() if re.search(pattern, test)), "")
+def needs(test: str) -> list[str]:
+    """The first one decides with which tests it shares a part.
+
+    >>> needs("a e2e::long::update::of_4acab18f_under_load_x"), needs("a x")
+    (['4acab18f', 'optimised'], [])
+    """
+    return [name for name, pattern in NEEDS.items() if re.search(pattern, test)]
 
 
 def split(tests: list[str], count: int) -> list[list[str]]:
@@ -51,7 +56,7 @@ def split(tests: list[str], count: int) -> list[list[str]]:
     """
     bundles: dict[str, list[str]] = {}
     for test in sorted(tests):
-        bundles.setdefault(need(test) or test, []).append(test)
+        bundles.setdefault([*needs(test), test][0], []).append(test)
     parts: list[list[str]] = [[] for _ in range(count)]
     for bundle in sorted(bundles.values(), key=minutes, reverse=True):
         min(parts, key=minutes).extend(bundle)
@@ -70,7 +75,7 @@ def main() -> None:
     if not part:
         sys.exit(f"part {number}/{count} has no test: ask for fewer parts")
     print(f"{len(part)} of {len(tests)} long tests, estimated at {minutes(part):.0f} minutes", file=sys.stderr)
-    print(*sorted(set(map(need, part)) - {""}))
+    print(*sorted({need for test in part for need in needs(test)}))
     print(" | ".join("binary_id(={}) & test(={})".format(*test.split()) for test in part))
 
 

@@ -196,9 +196,9 @@ pub mod programs {
         }
     }
 
-    /// The folder with an optimised hub and site agent of this source. They are built if they are out of date.
+    /// The folder with the programs of this source as the packages have them. They are built if they are out of date.
     pub fn optimised() -> anyhow::Result<PathBuf> {
-        built_by("ops/scripts/optimised.sh", &[])
+        built_by("ops/package.sh", &["--programs"])
     }
 
     fn built_by(script: &str, arguments: &[&str]) -> anyhow::Result<PathBuf> {

@@ -32,7 +32,12 @@ impl Runner {
 
     /// Whether the program is that of this build.
     pub fn is_current(&self) -> bool {
-        self.release.lock().is_none()
+        self.has_installed(None)
+    }
+
+    /// Whether [`Self::install`] was last called with this folder.
+    pub fn has_installed(&self, release: Option<&Path>) -> bool {
+        self.release.lock().as_deref() == release
     }
 
     pub(super) fn program_file(&self) -> anyhow::Result<PathBuf> {

@@ -19,7 +19,7 @@ const TAKEOVER: Duration = Duration::from_secs(45);
 #[test]
 #[ignore = "long"]
 fn every_camera_is_recorded_again_after_two_nodes_and_ten_recorders_die() {
-    // Unoptimised, these 47 daemons need more than two cores of 2 GHz while nothing happens.
+    // Less optimised than in the packages, these 47 daemons need more than two cores while nothing happens.
     let optimised = programs::optimised().unwrap();
     let cluster =
         Cluster::new(Layout { hubs: NODES, sites: SITES, one_camera: true, ..Layout::default() }).unwrap();

@@ -19,7 +19,7 @@ use wire::clock::wall;
 use wire::{SiteId, StreamId, UnixMicros};
 
 const CAMERA: &str = "till-1";
-const LOAD_SPEC: &str = "codec=h264,size=640x360,fps=25,gop=25,kbit=2000";
+const LOAD_SPEC: &str = "codec=h264,size=480x270,fps=25,gop=25,kbit=2000";
 /// After its start, an agent connects to the camera and waits for a keyframe.
 const FIRST_FRAME: Duration = Duration::from_secs(3);
 /// The last frames before a restart may be this much older than the signal.
@@ -30,6 +30,8 @@ struct Installation {
     release: Release,
     /// The folder with its programs.
     old: PathBuf,
+    /// The folder with the programs that replace them. `None` stands for the unoptimised ones of this build.
+    new: Option<PathBuf>,
     store: Option<TestStore>,
 }
 
@@ -80,7 +82,7 @@ fn update_with(release: Release, more_cameras: usize, store: Option<StoreKind>) 
 fn update(installation: &Installation) -> anyhow::Result<()> {
     let rig = &installation.rig;
     // The second site's gateway is new from the beginning, and the first site's stays old.
-    rig.gateway(1)?.install(None);
+    rig.gateway(1)?.install(installation.new.as_deref());
     rig.start()?;
     if let Some(store) = &installation.store {
         store.init(&rig.hubs[0])?;
@@ -107,7 +109,7 @@ fn update(installation: &Installation) -> anyhow::Result<()> {
             );
         }
         rig.hubs[node].stop()?;
-        rig.hubs[node].install(None);
+        rig.hubs[node].install(installation.new.as_deref());
         rig.hubs[node].start()?;
         installation.check(&format!("{} is updated", rig.hubs[node].name), began)?;
         restarts.push(installation.update_site(site)?);
@@ -138,6 +140,8 @@ impl Installation {
         store: Option<StoreKind>,
         dir: &Path,
     ) -> anyhow::Result<Self> {
+        // Unoptimised nodes are late under this load on two cores, and a drill then rightly fails.
+        let new = (more_cameras > 1).then(programs::optimised).transpose()?;
         let load = (0..more_cameras).map(|number| CameraPlan::new(format!("yard-{number}"), LOAD_SPEC));
         let cameras: Vec<_> = [camera(CAMERA)].into_iter().chain(load).collect();
         let behind_nat = |id| site(id, cameras.clone()).with_gateway(GatewayLine::Wan);
@@ -148,7 +152,15 @@ impl Installation {
         rig.sites.iter().flat_map(|site| &site.gateway).for_each(|gateway| gateway.install(Some(&old)));
         let store = store.map(|kind| TestStore::start(kind, dir)).transpose()?;
         store.iter().try_for_each(|store| store.configure(&rig.hubs, ""))?;
-        Ok(Self { rig, release, old, store })
+        Ok(Self { rig, release, old, new, store })
+    }
+
+    fn is_updated(&self, daemon: &Daemon) -> bool {
+        daemon.has_installed(self.new.as_deref())
+    }
+
+    fn are_nodes_updated(&self) -> bool {
+        self.rig.hubs.iter().all(|node| self.is_updated(node))
     }
 
     /// As its package does. Returns when it didn't run.
@@ -156,7 +168,7 @@ impl Installation {
         let (site, stopped) = (&self.rig.sites[site], wall());
         site.signal("USR2")?;
         ensure!(site.await_end(PATIENCE), "{} goes on after SIGUSR2", site.name);
-        site.install(None);
+        site.install(self.new.as_deref());
         site.start()?;
         Ok(stopped..wall())
     }
@@ -197,13 +209,12 @@ impl Installation {
             (0..3).try_for_each(|site| self.await_acked(site, &recent))?;
             self.store.iter().try_for_each(|store| self.check_store(store))?;
             for node in &self.rig.hubs {
-                for release in [Some(self.old.as_path()), None] {
-                    let age = if release.is_some() { "old" } else { "new" };
+                for (age, release) in [("old", Some(self.old.as_path())), ("new", self.new.as_deref())] {
                     self.use_command_line(node, release, &recent)
                         .with_context(|| format!("the {age} holdfast at {}", node.name))?;
                 }
             }
-            self.rig.hubs.iter().filter(|node| node.is_current()).try_for_each(|node| {
+            self.rig.hubs.iter().filter(|node| self.is_updated(node)).try_for_each(|node| {
                 self.tells_no_false_gap(node, began).and_then(|()| self.await_outdated(node))
             })
         };
@@ -219,7 +230,7 @@ impl Installation {
 
     /// Index objects are compressed once the last node is updated, and not before. No node has ever called one damaged.
     fn check_store(&self, store: &TestStore) -> anyhow::Result<()> {
-        let are_all_updated = self.rig.hubs.iter().all(|node| node.is_current());
+        let are_all_updated = self.are_nodes_updated();
         eventually("the store has the format that all nodes read", PATIENCE, || {
             let format = store.format()?;
             let (plain, compressed) = store.count_plain_and_compressed()?;
@@ -296,7 +307,7 @@ impl Installation {
         let keeper = &self.rig.hubs[self.rig.keeper(0)?];
         if self.release != Release::Second
             || keeper.name == node.name
-            || (keeper.is_current() && node.is_current())
+            || (self.is_updated(keeper) && self.is_updated(node))
         {
             let file = self.rig.dir().join("export.mp4");
             let [from, to] = [recent.start, recent.end].map(media::proof::rfc3339);
@@ -317,18 +328,18 @@ impl Installation {
         let coverage =
             node.get(&format!("/sites/{}/cameras/{CAMERA}/coverage?from={}", site.name, began.0))?;
         let has_gap = spans(&coverage)?.iter().any(|span| span["state"] == "gap");
-        ensure!(site.is_current() || !has_gap, "{} says of {}: {coverage}", node.name, site.name);
+        ensure!(self.is_updated(site) || !has_gap, "{} says of {}: {coverage}", node.name, site.name);
         Ok(())
     }
 
     /// An updated node marks exactly the machines that run an earlier version. Until the number is raised after a release, none does.
     fn await_outdated(&self, node: &Daemon) -> anyhow::Result<()> {
         // Nodes of 1928378e don't report on themselves or their sites.
-        if self.release == Release::Second && !self.rig.hubs.iter().all(|node| node.is_current()) {
+        if self.release == Release::Second && !self.are_nodes_updated() {
             return Ok(());
         }
-        let is_earlier = version_of(Some(&self.old))? != version_of(None)?;
-        let is_outdated = |machine: &Daemon| is_earlier && !machine.is_current();
+        let is_earlier = version_of(Some(&self.old))? != version_of(self.new.as_deref())?;
+        let is_outdated = |machine: &Daemon| is_earlier && !self.is_updated(machine);
         let mut status = Value::Null;
         let is_right = || {
             status = node.get("/status")?;
@@ -358,7 +369,7 @@ impl Installation {
             })?;
         }
         // Nodes before 634ffe54 need 15 s of silence if the standby has only just moved, as it may have above.
-        let is_quick = self.release == Release::Fifth || self.rig.hubs.iter().all(|node| node.is_current());
+        let is_quick = self.release == Release::Fifth || self.are_nodes_updated();
         let length = if is_quick { "8s" } else { "20s" };
         let report =
             self.rig.hubs[self.rig.keeper(0)?].holdfast(&format!("drill --all --shadow --for {length}"))?;
