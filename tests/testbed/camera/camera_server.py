@@ -24,6 +24,7 @@ gi.require_version("GstVideo", "1.0")
 gi.require_version("GstRtspServer", "1.0")
 from gi.repository import GLib, Gst, GstRtsp, GstRtspServer, GstVideo  # noqa: E402
 
+import canned  # noqa: E402
 import card  # noqa: E402
 import multicast  # noqa: E402
 
@@ -34,6 +35,7 @@ DEFAULTS = {
     "fps": "25",
     "scene": "",
     "film": "",
+    "canned": "0",
     "gop": "25",
     "bframes": "0",
     "kbit": "800",
@@ -97,6 +99,10 @@ class Spec:
         if self.codec not in ("h264", "h265", "mjpeg"):
             raise ValueError(f"camera {name}: codec must be h264, h265 or mjpeg")
         self.film = values["film"]
+        self.canned = values["canned"] not in ("", "0")
+        needs_encoder = ("codec", "bframes", "scene", "film", "clock", "change_after", "start_key", "onvif")
+        if self.canned and any(values[key] != DEFAULTS[key] for key in needs_encoder):
+            raise ValueError(f"camera {name}: canned goes with none of {', '.join(needs_encoder)}")
         self.pixel = values["pixel"]
         self.transport = values["transport"]
         if self.transport not in ("", "udp", "tls"):
@@ -212,6 +218,8 @@ class Spec:
             text = (
                 f"appsrc name=film is-live=true do-timestamp=true format=time caps={self.video_caps()} "
             ) + text[text.index("! capsfilter") :]
+        if self.canned:
+            text = canned.LAUNCH
         if self.audio == "aac":
             text += (
                 " audiotestsrc is-live=true do-timestamp=true wave=pink-noise volume=0.2 "
@@ -330,14 +338,10 @@ class Run:
         self.bin = media.get_element()
         self.count = {"video": 0, "audio": 0}
         self.live = True
-        tint = self.bin.get_by_name("tint")
-        for name, least, most in (
-            ("contrast", 0.8, 1.0),
-            ("brightness", -0.05, 0.05),
-            ("hue", -0.5, 0.5),
-            ("saturation", 0.7, 1.0),
-        ):
-            tint.set_property(name, random.uniform(least, most))
+        if self.spec.canned:
+            canned.Player(self.bin.get_by_name("canned"), camera.clip, self.spec.fps, self.spec.kbit)
+        else:
+            self.choose_tint()
         media.connect("unprepared", self.stopped)
         if self.spec.film:
             self.film_file, self.film_at = None, 0
@@ -359,6 +363,16 @@ class Run:
             self.seq, self.ssrc = 0, int.from_bytes(os.urandom(4), "big")
             self.send_metadata()
             GLib.timeout_add(1000, self.send_metadata)
+
+    def choose_tint(self):
+        tint = self.bin.get_by_name("tint")
+        for name, least, most in (
+            ("contrast", 0.8, 1.0),
+            ("brightness", -0.05, 0.05),
+            ("hue", -0.5, 0.5),
+            ("saturation", 0.7, 1.0),
+        ):
+            tint.set_property(name, random.uniform(least, most))
 
     def send_clock(self, source, _bytes):
         interval = 1 / self.spec.fps
@@ -486,6 +500,7 @@ class Camera:
         self.spec = spec
         self.log = FrameLog(log_dir, spec.name)
         self.factory = GstRtspServer.RTSPMediaFactory()
+        self.clip = canned.encode(spec.video_caps(), spec.gop) if spec.canned else []
         self.factory.set_launch(spec.launch())
         self.factory.set_shared(True)
         self.factory.set_stop_on_disconnect(not spec.linger)

@@ -19,7 +19,8 @@ use wire::clock::wall;
 use wire::{SiteId, StreamId, UnixMicros};
 
 const CAMERA: &str = "till-1";
-const LOAD_SPEC: &str = "codec=h264,size=480x270,fps=25,gop=25,kbit=2000";
+/// Nine encoders would fall seconds behind on two slow cores, which a standby can't tell from a full line.
+const LOAD_SPEC: &str = "canned=1,size=640x360,fps=25,gop=25,kbit=2000";
 /// After its start, an agent connects to the camera and waits for a keyframe.
 const FIRST_FRAME: Duration = Duration::from_secs(3);
 /// The last frames before a restart may be this much older than the signal.
