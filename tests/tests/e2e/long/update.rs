@@ -369,11 +369,10 @@ impl Installation {
                 Ok(why["known"]["placement"] == keeper.name && is_protected)
             })?;
         }
-        // Nodes before 634ffe54 need 15 s of silence if the standby has only just moved, as it may have above.
-        let is_quick = self.release == Release::Fifth || self.are_nodes_updated();
-        let length = if is_quick { "8s" } else { "20s" };
-        let report =
-            self.rig.hubs[self.rig.keeper(0)?].holdfast(&format!("drill --all --shadow --for {length}"))?;
+        // Nodes before 634ffe54 need 15 s of silence, which fails a drill, unless the new standby's probes began before it.
+        let moved = wall();
+        (0..3).try_for_each(|site| self.await_acked(site, &(moved..moved + FIRST_FRAME)))?;
+        let report = self.rig.hubs[self.rig.keeper(0)?].holdfast("drill --all --shadow --for 8s")?;
         ensure!(
             report["cameras"] == 3 * self.rig.sites[0].cameras.len()
                 && report["frames_compared"].as_u64() > Some(0),
