@@ -1,10 +1,10 @@
 //! A shop closes: its site is removed and no longer reported. Then it reopens.
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster;
+use holdfast_tests::cluster::{self, Layout};
 use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, play, site};
 use ops::init::renew;
-use testbed::rig::wait_until;
+use testbed::rig::{StoreKind, eventually, wait_until};
 use wire::SiteId;
 
 #[test]
@@ -88,6 +88,44 @@ fn a_node_that_has_just_started_never_calls_a_removed_site_unknown() {
             );
             ensure!(wire::clock::now() < end, "{error:#}");
         }
+        cluster.stop()
+    });
+}
+
+#[test]
+fn a_node_that_cannot_read_the_store_never_calls_a_removed_site_unknown() {
+    let layout = Layout { hubs: 1, sites: 1, ..Layout::default() };
+    cluster::play_with_store(layout, StoreKind::Directory, "", |cluster, store| {
+        let (hub, site, began) = (&cluster.hubs[0], &cluster.sites[0].name, wire::clock::wall());
+        cluster.await_recorded(hub, 0, began, 1.0)?;
+        hub.await_stored(wire::clock::wall())?;
+        hub.holdfast(&format!("site remove {site} --reason closed --running"))?;
+
+        store.take_away()?;
+        hub.kill()?;
+        std::fs::remove_dir_all(&hub.store).context("lose the vault's disk")?;
+        hub.start()?;
+        let (camera, from) = (cluster::CAMERA, began.0);
+        let events = hub.get(&format!("/events?site={site}&from={from}"))?;
+        ensure!(events["elsewhere"].to_string().contains("object store"), "{events:#}");
+        let timelines = [
+            format!("/sites/{site}/cameras/{camera}/coverage?from={from}"),
+            format!("/coverage?cameras={site}/{camera}&from={from}"),
+        ];
+        for path in &timelines {
+            let error = hub.get(path).err().context("it has a timeline without the store")?;
+            ensure!(format!("{error:#}").contains("it may be on the object store"), "{error:#}");
+        }
+
+        store.bring_back()?;
+        for path in &timelines {
+            eventually("it has read the store", PATIENCE, || hub.get(path))?;
+        }
+        eventually("a slip of the pen is an error again", PATIENCE, || {
+            let error = hub.get("/events?site=shop-99").err().context("it is searched")?;
+            ensure!(format!("{error:#}").contains("site shop-99 is unknown"), "{error:#}");
+            Ok(())
+        })?;
         cluster.stop()
     });
 }

@@ -107,10 +107,7 @@ pub(crate) fn resolve_stream(
     {
         return Ok(only.clone());
     }
-    if let Some(place) = shared.unread_store(&site) {
-        let why = format!("{site}/{stream} isn't known yet: it may be {place}");
-        return Err(ApiError::new(ErrorKind::NodeDown, why));
-    }
+    ensure_store_is_read(shared, &site, &stream)?;
     let is_listed = shared.other_nodes.as_ref().is_some_and(|nodes| nodes.lists(&site, Some(camera)));
     if is_listed && !known.iter().any(|(of, other)| *of == site && other.camera() == camera) {
         let why = format!("no node that this one has heard from knows the streams of {site}/{camera} yet");
@@ -124,6 +121,16 @@ pub(crate) fn resolve_stream(
         false => format!("{site}/{stream} is unknown; known: {}", names.join(", ")),
     };
     Err(ApiError::new(ErrorKind::UnknownCamera, detail).with_known(names))
+}
+
+/// Fails while a stream that this node doesn't know may be in the object store, since it must not be called unknown then.
+pub(crate) fn ensure_store_is_read(
+    shared: &ApiState,
+    site: &SiteId,
+    stream: &StreamId,
+) -> Result<(), ApiError> {
+    let Some(place) = shared.unread_store(site) else { return Ok(()) };
+    Err(ApiError::new(ErrorKind::NodeDown, format!("{site}/{stream} isn't known yet: it may be {place}")))
 }
 
 #[cfg(test)]

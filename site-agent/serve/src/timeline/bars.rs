@@ -16,7 +16,7 @@ use wire::{SiteId, StreamId, TimeRange};
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::bar_span::{join, worst};
-use crate::context::params::{Flag, Range};
+use crate::context::params::{Flag, Range, ensure_store_is_read};
 use crate::context::stand_ins::{Uncovered, playable};
 use crate::http::error::{ApiError, ErrorKind};
 use crate::timeline::coverage::clock_periods;
@@ -123,15 +123,20 @@ fn select(shared: &ApiState, caller: &Caller, cameras: &str) -> Result<Vec<(Site
     let main = |name: &&str| {
         let unknown = || ApiError::new(ErrorKind::UnknownCamera, format!("{name} is unknown"));
         let (site, camera) = name.split_once('/').ok_or_else(unknown)?;
-        if let (Ok(site), Ok(main)) = (SiteId::new(site), StreamId::new(camera, "main"))
-            && caller.may_at_camera(Right::View, &site, camera)
-            && shared.is_configured(&site, &main)
-        {
+        let (Ok(site), Ok(main)) = (SiteId::new(site), StreamId::new(camera, "main")) else {
+            return Err(unknown());
+        };
+        if !caller.may_at_camera(Right::View, &site, camera) {
+            return Err(unknown());
+        }
+        if shared.is_configured(&site, &main) {
             return Ok((site, main));
         }
-        let streams = known.iter().filter(|(at, stream)| at.as_str() == site && stream.camera() == camera);
-        let seen = streams.filter(|(site, _)| caller.may_at_camera(Right::View, site, camera));
-        seen.min_by_key(|(_, stream)| stream.stream() != "main").cloned().ok_or_else(unknown)
+        let streams = known.iter().filter(|(at, stream)| *at == site && stream.camera() == camera);
+        match streams.min_by_key(|(_, stream)| stream.stream() != "main") {
+            Some(found) => Ok(found.clone()),
+            None => ensure_store_is_read(shared, &site, &main).and(Err(unknown())),
+        }
     };
     names.iter().map(main).collect()
 }

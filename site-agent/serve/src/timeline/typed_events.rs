@@ -277,16 +277,15 @@ fn select(
     sites.extend(known.iter().map(|(site, _)| site.clone()));
     let unseen_keeper =
         |site: &SiteId| shared.other_nodes.as_ref().and_then(|nodes| nodes.unseen_keeper(site));
+    let is_unseen = |site: &SiteId| unseen_keeper(site).or_else(|| shared.unread_store(site)).is_some();
     let is_listed = |site: &SiteId| shared.other_nodes.as_ref().is_some_and(|nodes| nodes.lists(site, None));
     // A site that is out of service has no status either.
-    let is_elsewhere = |site: &&SiteId| {
-        shared.shows(site) && may_see(site) && (unseen_keeper(site).is_some() || is_listed(site))
-    };
+    let is_elsewhere =
+        |site: &&SiteId| shared.shows(site) && may_see(site) && (is_unseen(site) || is_listed(site));
     sites.extend(named.iter().filter(is_elsewhere).cloned());
     if let Some(site) = named.iter().find(|site| !sites.contains(site)) {
         return Err(ApiError::not_found(format!("site {site} is unknown")));
     }
-    let is_unseen = |site| unseen_keeper(site).or_else(|| shared.unread_store(site)).is_some();
     let names: BTreeSet<_> = known.iter().map(|(_, stream)| stream.camera()).collect();
     if let Some(camera) = cameras.iter().find(|camera| !names.contains(camera.as_str()))
         && !sites.iter().any(is_unseen)
