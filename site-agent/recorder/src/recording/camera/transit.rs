@@ -2,7 +2,7 @@
 //!
 //! A camera whose client is slow holds a few seconds and then skips frames, often without a hole in its packets' numbers. Cameras also
 //! lower their frame rate at night, and some have wrong clocks. So a step in the timestamps is a loss only after a delay, and a
-//! frame is dated back only while the line is known to be congested, or after the recorder itself has stood still.
+//! frame is dated back only if the line is known to have been congested while it waited, or after the recorder itself has stood still.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ const CAUGHT_UP_US: i64 = 250_000;
 const DELAY_MAX_US: i64 = 120_000_000;
 /// B-frames are out of order by up to this. A timestamp that is further off is a jump of the camera's clock.
 const DISORDER_US: i64 = 2_000_000;
-/// Congestion explains the delay of frames for this long afterwards.
+/// Congestion explains the delay of frames for this long afterwards, and that of all frames which were waiting during it.
 const CONGESTION_LASTS_US: u64 = 2_000_000;
 /// A shorter loss within a group of pictures is no gap, since a gap would also cost the frames up to the next keyframe.
 const GAP_MIN_US: i64 = 1_000_000;
@@ -103,7 +103,8 @@ impl Transit {
             delivery.skipped_us = Some(frame.boot_us);
         }
         let congested_us = line.congested_us.max(delivery.skipped_us);
-        let is_congested = congested_us >= Some(before.boot_us.saturating_sub(CONGESTION_LASTS_US));
+        let explained_us = CONGESTION_LASTS_US.max(self.waited_us.unsigned_abs());
+        let is_congested = congested_us >= Some(before.boot_us.saturating_sub(explained_us));
         self.follow_delay(passed_us, step_us, is_congested || frame.follows_standstill);
         delivery.video += Duration::from_micros(skip.map_or(step_us, |_| usual_us).unsigned_abs());
         if self.is_behind || skip.is_some() {
@@ -189,6 +190,15 @@ mod tests {
     #[test]
     fn a_camera_that_holds_a_minute_of_frames_is_not_stretched() {
         assert_eq!(receive((0..=600).map(|n| (n * 100, n * 200)), congested()), (vec![], 59_880));
+    }
+
+    #[test]
+    fn frames_that_were_waiting_are_dated_back_after_the_probes_have_stopped_queueing() {
+        let line = LineState { congested_us: Some(20_000_000), ..LineState::default() };
+        let waited_ms = |frames| receive((0..=frames).map(|n| (n * 100, n * 200)), line).1;
+        assert_eq!(waited_ms(150), 14_970);
+        // Later frames may come from a slow clock, so they are dated back no further.
+        assert_eq!(waited_ms(300), waited_ms(600));
     }
 
     #[test]
