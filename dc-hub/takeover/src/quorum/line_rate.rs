@@ -15,7 +15,7 @@ const RATE_BPS_MIN: u64 = 100_000;
 /// A higher rate counts once it has lasted this long. A restarted site has measured its line by then, and no site can keep the
 /// log busy.
 const RISE_AFTER: Duration = Duration::from_secs(20);
-/// For this long after a standby has used the line, a site's measurement may still show only what the standby has left of it.
+/// For this long after a standby has used the line, or an overloaded node has slowed it, a site's measurement may still show that.
 pub(super) const SHARED_FOR: Duration = Duration::from_secs(60);
 /// More than this many times a site's main streams is of no use, even while both the site and its standby send them.
 const USEFUL_FACTOR: u64 = 3;
@@ -64,6 +64,11 @@ impl RateFollower {
     /// Lets a higher rate wait anew, since there is no room for it now.
     pub(super) fn postpone_rise(&mut self) {
         self.higher_since = None;
+    }
+
+    /// Notes that the site's node is overloaded. The site then measures what the node takes, which says nothing about its line.
+    pub(super) fn handle_overload(&mut self, now: BootInstant) {
+        self.shared_at = Some(now);
     }
 
     /// Returns the site's new rate, if the one in the log should change.

@@ -84,11 +84,13 @@ impl Registration {
         self.sites.insert(facts.site.clone(), facts);
     }
 
-    /// Takes in what the connected sites report about their lines. All other sites keep their rates.
+    /// Takes in what the connected sites report about their lines. All other sites keep their rates, and no rate falls while
+    /// this node `is_overloaded`.
     pub(super) fn handle_lines(
         &mut self,
         now: BootInstant,
         lines: &BTreeMap<SiteId, LineLoad>,
+        is_overloaded: bool,
         state: &ControlState,
     ) {
         self.followers.retain(|site, _| lines.contains_key(site));
@@ -97,6 +99,9 @@ impl Registration {
             let Some(site) = state.site(name) else { continue };
             let bounds = RateBounds::of(state, name, &self.own.policy);
             let follower = self.followers.entry(name.clone()).or_default();
+            if is_overloaded {
+                follower.handle_overload(now);
+            }
             match follower.update(now, site, bounds, *load) {
                 Some(rate) if keeps_standby(state, name, site, rate) => {
                     self.new_rates.insert(name.clone(), rate);

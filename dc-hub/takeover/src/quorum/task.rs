@@ -155,7 +155,7 @@ pub(super) async fn run(
                 task.check_disk(&log);
                 task.node.handle_connections(boot(), task.peers.connected());
                 task.update_cameras();
-                task.register.handle_lines(boot(), &task.sites.lines(), &task.state);
+                task.register.handle_lines(boot(), &task.sites.lines(), load.is_overloaded(), &task.state);
             }
             () = tokio::time::sleep(task.pause()) => task.timeout(),
             () = cancel.cancelled() => break,

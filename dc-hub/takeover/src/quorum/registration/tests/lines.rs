@@ -10,14 +10,20 @@ struct Shop {
     state: ControlState,
     name: SiteId,
     now: BootInstant,
+    is_node_overloaded: bool,
 }
 
 impl Shop {
     fn with_camera_of(mbit: u64) -> Self {
         let mut facts = facts("shop-1", 1);
         facts.cameras.values_mut().for_each(|camera| camera.main_rate = BitsPerSecond(mbit * MEGABIT));
-        let mut shop =
-            Self { register: register(), state: founded(), name: facts.site.clone(), now: BootInstant(0) };
+        let mut shop = Self {
+            register: register(),
+            state: founded(),
+            name: facts.site.clone(),
+            now: BootInstant(0),
+            is_node_overloaded: false,
+        };
         shop.register.handle_site(facts);
         shop.mbit_after(20, None);
         let host = Some(shop.register.own.host.clone());
@@ -35,7 +41,7 @@ impl Shop {
         let lines = report.map(|load| (self.name.clone(), load)).into_iter().collect();
         for _ in 0..seconds {
             self.now = self.now + Duration::from_secs(1);
-            self.register.handle_lines(self.now, &lines, &self.state);
+            self.register.handle_lines(self.now, &lines, self.is_node_overloaded, &self.state);
             for command in self.register.poll(self.now, None, &self.state) {
                 self.apply(&command);
             }
@@ -81,6 +87,16 @@ fn only_a_full_first_line_that_no_standby_uses_lowers_the_rate() {
         reason: decide::control::TakeoverReason::Person { by: "ada".into(), reason: "a test".into() },
     });
     assert_eq!(shop.mbit_after(600, Some(full_at(1))), 20);
+}
+
+#[test]
+fn what_an_overloaded_node_takes_does_not_lower_the_rate() {
+    let mut shop = Shop::with_camera_of(4);
+    shop.is_node_overloaded = true;
+    assert_eq!(shop.mbit_after(600, Some(full_at(1))), 20);
+    shop.is_node_overloaded = false;
+    assert_eq!(shop.mbit_after(50, Some(full_at(1))), 20, "the site's measurement is still old");
+    assert_eq!(shop.mbit_after(15, Some(full_at(1))), 1);
 }
 
 #[test]
