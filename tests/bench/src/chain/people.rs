@@ -93,15 +93,20 @@ fn visit_once(node: &Host, sub: StreamAt<'_>) -> anyhow::Result<()> {
     node.machine.run(&commands).map(drop)
 }
 
-/// Fails unless at least half of the stream's bytes arrive.
+/// Fails unless at least half of the stream's bytes arrive. The API ends the picture when a standby hands the camera back, so it may end once.
 fn watch_live(client: &Client, stream: StreamAt<'_>) -> anyhow::Result<()> {
-    let (_, mut body) = client.download(&stream.path("live.mp4"))?;
+    let open = || client.download(&stream.path("live.mp4")).map(|(_, body)| body);
+    let mut body = open()?;
+    let mut has_ended = false;
     let end = wall() + WATCHED;
     let mut buffer = vec![0; 1 << 16];
     let mut bytes = 0;
     while wall() < end {
         let count = body.read(&mut buffer)?;
-        ensure!(count > 0, "the live picture has ended");
+        if count == 0 {
+            ensure!(!std::mem::replace(&mut has_ended, true), "the live picture has ended twice");
+            body = open()?;
+        }
         bytes += count as u64;
     }
     ensure!(
