@@ -55,11 +55,6 @@ fn the_hub_is_found_as_on_the_rest_of_the_machine() {
                 format!("address = \"{SRV}\""),
                 resolv(&[DISTANT, DENYING]),
             ),
-            (
-                "keys of release 2be55a4",
-                format!("srv = \"{SRV}\"\ndns_servers = [\"{KNOWING}:53\"]"),
-                resolv(&[DENYING]),
-            ),
         ] {
             std::fs::write(&scene.rig.sites[0].config, config.replace(line, &keys))?;
             let nsswitch = "hosts: files dns\n";

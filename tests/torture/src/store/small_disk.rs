@@ -19,9 +19,7 @@ const PAUSE: Duration = Duration::from_secs(12);
 const RECORDING_MAX: Duration = Duration::from_secs(300);
 
 pub(super) fn play(run: &mut Run) -> anyhow::Result<Value> {
-    // The usual reserve file is as large as this disk.
-    let layout =
-        Layout { camera: LARGE_CAMERA, copies: CAMERAS - 1, vault: "ballast_mb = 1", ..Layout::ONE_NODE };
+    let layout = Layout { camera: LARGE_CAMERA, copies: CAMERAS - 1, ..Layout::ONE_NODE };
     run.play(layout, |stage, _| {
         let _disk = Disk::in_memory(&stage.hubs[0].store, DISK_BYTES)?;
         stage.start()?;

@@ -38,8 +38,6 @@ pub(super) struct Layout {
     pub(super) copies: usize,
     /// Further lines of `[store]`. With `None` the nodes don't know the store yet.
     pub(super) store: Option<&'static str>,
-    /// Further lines of `[vault]`.
-    pub(super) vault: &'static str,
     /// Instead of the run's.
     pub(super) kind: Option<StoreKind>,
     /// Instead of any kind: such a bucket of MinIO, and for the nodes only the rights that the guide lists.
@@ -62,7 +60,6 @@ impl Layout {
         camera: CAMERA_SPEC,
         copies: 0,
         store: Some(""),
-        vault: "",
         kind: None,
         bucket: None,
     };
@@ -100,9 +97,6 @@ impl Stage {
         let pauses = Pauses::new(dir.path())?;
         rig.environment.push(pauses.variable());
         layout.store.iter().try_for_each(|more| store.configure(&rig.hubs, more))?;
-        for node in rig.hubs.iter().filter(|_| !layout.vault.is_empty()) {
-            node.change(|text| text.replace("\n[vault]\n", &format!("\n[vault]\n{}\n", layout.vault)))?;
-        }
         let copies = (1..=layout.copies).map(|number| format!("copy-{number}"));
         let acked = Acked::new(std::iter::once(CAMERA.to_owned()).chain(copies).collect());
         Ok(Self { acked, objects_searched: 0, rig, store, pauses, dir })
