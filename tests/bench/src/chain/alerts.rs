@@ -45,10 +45,6 @@ fn kinds_of(fault: Fault) -> &'static [&'static str] {
         }
         Fault::RecorderOff { .. } => &["site_away", "standby_records", "standby_has_authority"],
         Fault::NodeOff { .. } => &["node_down", "majority_at_risk"],
-        Fault::ShopUpdated { .. } => &[],
-        Fault::EarlierRelease => {
-            &["backlog_grows", "will_be_lost", "site_away", "line_too_thin", "limit_reached"]
-        }
     }
 }
 

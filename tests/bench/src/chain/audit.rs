@@ -145,11 +145,10 @@ fn around(period: TimeRange) -> Range<UnixMicros> {
 
 /// Returns the times in which the shop's own recorder wasn't meant to run.
 fn outages(run: &Run<'_>, shop: usize) -> Vec<TimeRange> {
-    let stops = [Fault::RecorderOff { shop }, Fault::ShopUpdated { shop }];
     run.troubles
         .lock()
         .iter()
-        .filter(|trouble| stops.contains(&trouble.fault))
+        .filter(|trouble| trouble.fault == Fault::RecorderOff { shop })
         .map(|trouble| trouble.period)
         .collect()
 }

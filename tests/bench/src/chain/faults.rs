@@ -26,7 +26,7 @@ pub(super) fn play(run: &Run<'_>) -> anyhow::Result<()> {
 }
 
 /// Tells the hub that the lines are meant to be thin, which it takes only once it knows that they are.
-pub(super) fn accept_lines(run: &Run<'_>) -> anyhow::Result<()> {
+fn accept_lines(run: &Run<'_>) -> anyhow::Result<()> {
     for shop in &run.chain.shops {
         await_success(&run.chain.nodes[0], &format!("holdfast site accept-line {}", shop.id))?;
     }
@@ -51,9 +51,7 @@ fn strike(run: &Run<'_>, fault: Fault, end: UnixMicros) -> anyhow::Result<()> {
         }
         Fault::RecorderOff { shop } => cut_power(run, &shops[shop].recorder, &shops[shop].router, end),
         Fault::NodeOff { node } => cut_power(run, &run.chain.nodes[node], &run.chain.datacenter, end),
-        Fault::LinesNotAccepted | Fault::EarlierRelease | Fault::ShopUpdated { .. } => {
-            bail!("no script has this fault")
-        }
+        Fault::LinesNotAccepted => bail!("no script has this fault"),
     }
 }
 

@@ -62,19 +62,10 @@ pub(super) struct Host {
 }
 
 impl Host {
-    /// Puts a package into the working folder, in place of an earlier one.
-    pub(super) fn receive(&self, package: &Path) -> anyhow::Result<String> {
-        let name = package.file_name().context("a package has a name")?.to_string_lossy().into_owned();
-        let kind = name.split('_').next().unwrap_or_default();
-        self.machine.run(&format!("rm -f {kind}_*.deb"))?;
-        self.machine.copy(package, &name)?;
-        Ok(name)
-    }
-
-    /// Installs its package from a folder, or updates it.
+    /// Installs its package from a folder.
     pub(super) fn install(&self, packages: &Path) -> anyhow::Result<()> {
-        let name = self.receive(&self.role.package_in(packages)?)?;
-        self.machine.run(&format!("apt install --yes ./{name}")).map(drop)
+        self.machine.copy(&self.role.package_in(packages)?, "package.deb")?;
+        self.machine.run("apt install --yes ./package.deb").map(drop)
     }
 
     /// Runs `work` on this machine's network, with a client that has the daemon's own token.

@@ -16,7 +16,7 @@ use crate::shop_cameras::{CAMERAS, MAIN, SUB};
 
 /// How long the hub keeps footage. The guide's 30 days would never end, and a shorter limit through the API would wait for three days.
 pub(super) const KEPT_AT_HUB: Duration = Duration::from_secs(40 * 60);
-/// The limit for a site's unfinished segments, which is 8,192 by default. Release 0.5.0 reaches this one within minutes.
+/// The limit for a site's unfinished segments, which is 8,192 by default.
 const UNFINISHED_MB: u32 = 192;
 /// The free space below which a recorder deletes, which is 2,048 by default.
 const FREE_LOW_MB: u32 = 128;
@@ -28,10 +28,8 @@ pub(super) fn follow_guide(chain: &Chain, packages: &Path) -> anyhow::Result<()>
     let hub = &chain.nodes[0];
     start_hub(chain)?;
     eprintln!("the hub runs, with a store");
-    // The first node stands in for the operator's own computer, and `-W` makes a key without a password.
-    let update_key = hub.machine.run("minisign -G -W -s minisign.key >&2 && cat minisign.pub")?;
     for shop in &chain.shops {
-        add_shop(hub, shop, &update_key).with_context(|| format!("add {}", shop.id))?;
+        add_shop(hub, shop).with_context(|| format!("add {}", shop.id))?;
     }
     encrypt(chain)?;
     std::thread::scope(|scope| {
@@ -77,14 +75,13 @@ fn start_hub(chain: &Chain) -> anyhow::Result<()> {
     await_success(first, "holdfast alert test").map(drop)
 }
 
-fn add_shop(hub: &Host, shop: &Shop, update_key: &str) -> anyhow::Result<()> {
+fn add_shop(hub: &Host, shop: &Shop) -> anyhow::Result<()> {
     let recorder = &shop.recorder;
     let range =
         if shop.gateway.is_some() { String::new() } else { format!("--cameras {}", shop.camera_range()) };
     let line = hub.machine.run(&format!("holdfast site add {} {range}", shop.id))?;
-    recorder.machine.run(&format!("cat > minisign.pub <<'END'\n{update_key}END"))?;
     recorder.machine.run("ln -sf /usr/share/zoneinfo/Europe/Berlin /etc/localtime")?;
-    recorder.machine.run(&format!("{} --update-key minisign.pub", line.trim()))?;
+    recorder.machine.run(&line)?;
     recorder.set("archive", "free_low_mb", &FREE_LOW_MB.to_string())?;
     recorder.machine.run("site-agent check && systemctl reload site-agent")?;
     await_json(hub, &format!("holdfast camera list {} --json", shop.id), |list| list["connected"] == true)?;
@@ -133,7 +130,7 @@ pub(super) fn await_success(host: &Host, command: &str) -> anyhow::Result<String
 }
 
 /// Repeats a command until the JSON that it prints is as expected.
-pub(super) fn await_json(host: &Host, command: &str, holds: impl Fn(&Value) -> bool) -> anyhow::Result<()> {
+fn await_json(host: &Host, command: &str, holds: impl Fn(&Value) -> bool) -> anyhow::Result<()> {
     persist(&format!("`{command}` is as expected"), || {
         let printed = host.machine.run(&format!("{command} || true"))?;
         ensure!(holds(&serde_json::from_str(printed.lines().last().unwrap_or_default())?), "{printed}");

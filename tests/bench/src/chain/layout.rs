@@ -61,15 +61,11 @@ struct Workshop<'a> {
     dir: &'a Path,
     systems: [PathBuf; 2],
     booted: usize,
-    recorder_disk_bytes: u64,
 }
 
 impl Chain {
-    /// With `has_spare_room`, a recorder's disk lasts for an hour.
-    pub(super) fn build(dir: &Path, shops: u8, has_spare_room: bool) -> anyhow::Result<Self> {
-        let recorder_disk_bytes = RECORDER_DISK_BYTES * if has_spare_room { 4 } else { 1 };
-        let mut workshop =
-            Workshop { dir, systems: [debian("12")?, debian("13")?], booted: 0, recorder_disk_bytes };
+    pub(super) fn build(dir: &Path, shops: u8) -> anyhow::Result<Self> {
+        let mut workshop = Workshop { dir, systems: [debian("12")?, debian("13")?], booted: 0 };
         let datacenter = workshop.network("datacenter")?;
         datacenter.add_switch(&DATACENTER.to_string())?;
         let store = StandaloneStore::start(
@@ -146,7 +142,7 @@ impl Workshop<'_> {
     ) -> anyhow::Result<Host> {
         let disk_bytes = match role {
             Role::Node => Some(NODE_DISK_BYTES),
-            Role::Recorder => Some(self.recorder_disk_bytes),
+            Role::Recorder => Some(RECORDER_DISK_BYTES),
             Role::Gateway => None,
         };
         let hardware = Hardware { system: Some(&self.systems[self.booted % 2]), disk_bytes };

@@ -6,7 +6,7 @@
 //! | module | job |
 //! |---|---|
 //! | `host`, `layout` | the machines, and the networks between them |
-//! | `install`, `update` | the guide's steps, and the changelog's |
+//! | `install` | the guide's steps |
 //! | `script`, `faults`, `people` | what happens when, and making it happen |
 //! | `gauges`, `growth` | sampling what can grow, and judging that |
 //! | `audit`, `tally` | exporting all frames, and judging those |
@@ -23,7 +23,6 @@ mod layout;
 mod people;
 mod script;
 mod tally;
-mod update;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -55,9 +54,6 @@ pub(crate) struct Args {
     /// The folder with the three packages, as `ops/package.sh` builds them
     #[arg(long, value_name = "DIR", default_value = "target")]
     packages: PathBuf,
-    /// Begin with the packages of 0.5.0 in this folder, and update once a shop has locked itself out. There are no other faults then
-    #[arg(long, value_name = "DIR")]
-    update_from: Option<PathBuf>,
     /// Keep the samples, the alerts and the machines' logs in this folder
     #[arg(long, value_name = "DIR")]
     logs: Option<PathBuf>,
@@ -125,12 +121,9 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let dir = tempfile::Builder::new().prefix("holdfast-chain-").tempdir().context("make a folder")?;
     let logs = args.logs.as_deref().unwrap_or(dir.path());
     std::fs::create_dir_all(logs).with_context(|| format!("make {}", logs.display()))?;
-    let first_packages = args.update_from.as_ref().unwrap_or(&args.packages);
-    for folder in [first_packages, &args.packages] {
-        host::ROLES.iter().try_for_each(|role| role.package_in(folder).map(drop))?;
-    }
-    let chain = Chain::build(dir.path(), args.shops, args.update_from.is_some())?;
-    let findings = install::follow_guide(&chain, first_packages).and_then(|()| play(&chain, args, logs));
+    host::ROLES.iter().try_for_each(|role| role.package_in(&args.packages).map(drop))?;
+    let chain = Chain::build(dir.path(), args.shops)?;
+    let findings = install::follow_guide(&chain, &args.packages).and_then(|()| play(&chain, args, logs));
     for host in chain.hosts() {
         let journal = host.machine.run("journalctl --output short-iso-precise");
         std::fs::write(logs.join(format!("{}.journal", host.name)), journal.unwrap_or_default())?;
@@ -152,12 +145,7 @@ fn play(chain: &Chain, args: &Args, logs: &Path) -> anyhow::Result<Findings> {
     let mut findings = Findings::default();
     std::thread::scope(|scope| {
         let shops = || 0..chain.shops.len();
-        let faults = scope.spawn(|| {
-            run.guard(|| match args.update_from {
-                Some(_) => update::play(run, &args.packages),
-                None => faults::play(run),
-            })
-        });
+        let faults = scope.spawn(|| run.guard(|| faults::play(run)));
         let samples = scope.spawn(|| run.guard(|| gauges::sample(run, &logs.join("samples.jsonl"))));
         let visits =
             Vec::from_iter(shops().map(|shop| scope.spawn(move || run.guard(|| people::visit(run, shop)))));
@@ -169,7 +157,7 @@ fn play(chain: &Chain, args: &Args, logs: &Path) -> anyhow::Result<Findings> {
         growth::judge(&samples, chain.shops.len(), &mut findings);
         people::judge(&visits.into_iter().map(join).collect::<anyhow::Result<Vec<_>>>()?, &mut findings);
         let tallies = audits.into_iter().map(join).collect::<anyhow::Result<Vec<_>>>()?;
-        tally::judge(&tallies, args.update_from.is_some(), &mut findings);
+        tally::judge(&tallies, &mut findings);
         anyhow::Ok(())
     })?;
     judge_the_end(run, &mut findings);

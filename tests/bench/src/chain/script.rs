@@ -32,12 +32,6 @@ pub(super) enum Fault {
     NodeOff {
         node: usize,
     },
-    /// The chain runs an earlier release, or is being updated.
-    EarlierRelease,
-    /// The shop's agent is restarted with a new version.
-    ShopUpdated {
-        shop: usize,
-    },
 }
 
 /// A fault that has happened.
@@ -68,9 +62,10 @@ impl Fault {
     /// Returns the shop that it strikes, unless it strikes the whole chain.
     pub(super) fn shop(self) -> Option<usize> {
         match self {
-            Self::LineChanges { shop, .. } | Self::LineCut { shop } => Some(shop),
-            Self::RecorderOff { shop } | Self::ShopUpdated { shop } => Some(shop),
-            Self::LinesNotAccepted | Self::NodeOff { .. } | Self::EarlierRelease => None,
+            Self::LineChanges { shop, .. } | Self::LineCut { shop } | Self::RecorderOff { shop } => {
+                Some(shop)
+            }
+            Self::LinesNotAccepted | Self::NodeOff { .. } => None,
         }
     }
 }
@@ -83,8 +78,6 @@ impl fmt::Display for Fault {
             Self::LineCut { shop } => write!(formatter, "the line of shop-{} is cut", shop + 1),
             Self::RecorderOff { shop } => write!(formatter, "the recorder of shop-{} has no power", shop + 1),
             Self::NodeOff { node } => write!(formatter, "hub-{} has no power", node + 1),
-            Self::EarlierRelease => formatter.write_str("the earlier release runs"),
-            Self::ShopUpdated { shop } => write!(formatter, "shop-{} is updated", shop + 1),
         }
     }
 }

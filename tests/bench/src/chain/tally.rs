@@ -189,8 +189,7 @@ fn time_of(frame: i64) -> UnixMicros {
     UnixMicros(frame * FRAME_US)
 }
 
-/// An update is announced, so it may leave no gap at all.
-pub(super) fn judge(shops: &[Tally], is_update: bool, findings: &mut Findings) {
+pub(super) fn judge(shops: &[Tally], findings: &mut Findings) {
     let mut frames = BTreeMap::<Fate, u64>::new();
     for (fate, count) in shops.iter().flat_map(|tally| &tally.frames) {
         *frames.entry(*fate).or_default() += count;
@@ -205,8 +204,7 @@ pub(super) fn judge(shops: &[Tally], is_update: bool, findings: &mut Findings) {
     let unaccounted: u64 = Fate::FAULTS.iter().filter_map(|fate| frames.get(fate)).sum();
     findings.state("frames_unaccounted", unaccounted as f64, Some(Aim::AtMost(0.0)));
     let longest = shops.iter().map(|tally| tally.longest_takeover_gap).max().unwrap_or_default();
-    let aim = if is_update { Aim::AtMost(0.0) } else { TAKEOVER_GAP_S };
-    findings.state("longest_takeover_gap_s", longest.as_secs_f64(), Some(aim));
+    findings.state("longest_takeover_gap_s", longest.as_secs_f64(), Some(TAKEOVER_GAP_S));
 }
 
 #[cfg(test)]

@@ -71,8 +71,8 @@ impl Takeover {
         let report = &answer["sites"][0];
         findings.summarize("report", report.clone());
         let recorded_s = report["recorded_s"].as_f64().context("the report lacks the shop")?;
-        // This is what other streams have of the main streams' holes. 0.5.0 doesn't count it.
-        let instead_s = report["recorded_instead_s"].as_f64().unwrap_or(0.0);
+        // This is what other streams have of the main streams' holes.
+        let instead_s = report["recorded_instead_s"].as_f64().context("the report lacks other streams")?;
         let all_s = seconds(&self.period) * CAMERAS.len() as f64;
         let exported = mean(&shares(start..end));
         let reported = (recorded_s + instead_s) / all_s;

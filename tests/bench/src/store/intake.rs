@@ -14,7 +14,7 @@ use crate::wan_bench::backlog::{self, Shape};
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Without any progress.
 const STALL_MAX: Duration = Duration::from_secs(180);
-/// The memory for uploads that releases up to 0.5.0 had on every machine.
+/// The memory for uploads of a small machine.
 pub(super) const TWO_PACKS: &str = "upload_memory_mb = 128";
 
 #[derive(Serialize)]
