@@ -1,10 +1,12 @@
-//! Routes, commands and metrics answer with the statuses, names and types that a release gave.
+//! Routes, commands and metrics answer with the statuses, names and types that the last release gave.
+
+use std::collections::BTreeSet;
 
 use anyhow::{Context, ensure};
 use serde_json::Value;
 
 use super::installation::{HUB, Installation, SHOP, items, text};
-use super::{blocks, frozen};
+use super::{blocks, freeze, frozen};
 
 /// Whether there is a value of this type at the path: `.key`, `.*` for any key, `[]` for any element. Nothing can be said
 /// of what is null or empty at present.
@@ -21,11 +23,33 @@ fn has(value: &Value, path: &str, kind: &str) -> bool {
             }
         }
         _ if !path.is_empty() => false,
-        (Value::Bool(_), ..) => ["bool", "null"].contains(&kind),
-        (Value::Number(_), ..) => ["number", "null"].contains(&kind),
-        (Value::String(_), ..) => ["string", "null"].contains(&kind),
-        (Value::Array(_), ..) => ["list", "null"].contains(&kind),
-        (Value::Object(_), ..) => ["object", "null"].contains(&kind),
+        (Value::Bool(_), ..) => kind == "bool",
+        (Value::Number(_), ..) => kind == "number",
+        (Value::String(_), ..) => kind == "string",
+        (Value::Array(_) | Value::Object(_), ..) => false,
+    }
+}
+
+/// The paths and types of the strings, numbers and booleans in a value, as [`has`] takes them.
+fn leaves(value: &Value, path: &str) -> BTreeSet<String> {
+    match value {
+        Value::Null => BTreeSet::new(),
+        Value::Bool(_) => [format!("{path} bool")].into(),
+        Value::Number(_) => [format!("{path} number")].into(),
+        Value::String(_) => [format!("{path} string")].into(),
+        Value::Array(list) => list.iter().flat_map(|one| leaves(one, &format!("{path}[]"))).collect(),
+        Value::Object(object) => {
+            // Other keys are data, such as the ids of sites and nodes.
+            let is_name = |key: &str| {
+                key.starts_with(char::is_alphabetic)
+                    && key.len() < 32
+                    && key.chars().all(|letter| letter.is_alphanumeric() || letter == '_')
+            };
+            let below = |(key, inner): (&String, &Value)| {
+                leaves(inner, &format!("{path}.{}", if is_name(key) { key } else { "*" }))
+            };
+            object.iter().flat_map(below).collect()
+        }
     }
 }
 
@@ -53,10 +77,11 @@ fn placeholders(expected: &Value) -> anyhow::Result<Vec<(&'static str, String)>>
     ])
 }
 
-pub(super) fn are_as_before(installation: &Installation) -> anyhow::Result<()> {
+pub(super) fn are_as_promised(installation: &Installation) -> anyhow::Result<()> {
     let placeholders = placeholders(&installation.expected)?;
     let mut wrong = missing_metrics(installation)?;
-    for (head, facts) in blocks(&frozen(installation.release, "answers.txt")) {
+    let mut present = Vec::new();
+    for (head, facts) in blocks(&frozen("answers.txt")) {
         let [daemon, statuses, request] = head.splitn(3, ' ').collect::<Vec<_>>()[..] else {
             panic!("{head}")
         };
@@ -73,6 +98,11 @@ pub(super) fn are_as_before(installation: &Installation) -> anyhow::Result<()> {
             continue;
         }
         let json = answer.json();
+        present.push(format!("> {head}"));
+        present.extend(
+            (!answer.content_type.is_empty()).then(|| format!("content-type {}", answer.content_type)),
+        );
+        present.extend(leaves(&json, "$"));
         for fact in facts {
             let holds = match fact.split_once(' ').context("a path and a type")? {
                 ("content-type", kind) => answer.content_type == kind,
@@ -81,7 +111,8 @@ pub(super) fn are_as_before(installation: &Installation) -> anyhow::Result<()> {
             wrong.extend((!holds).then(|| format!("{head}: {fact}")));
         }
     }
-    ensure!(wrong.is_empty(), "release {} answered otherwise:\n{}", installation.release, wrong.join("\n"));
+    freeze("answers.txt", &present)?;
+    ensure!(wrong.is_empty(), "the last release answered otherwise:\n{}", wrong.join("\n"));
     Ok(())
 }
 
@@ -92,7 +123,7 @@ fn missing_metrics(installation: &Installation) -> anyhow::Result<Vec<String>> {
         known += &String::from_utf8(installation.ask(daemon, "GET /metrics")?.body)?;
     }
     let known: Vec<&str> = known.split([' ', '`', '\n', '{']).collect();
-    let names = frozen(installation.release, "metrics.txt");
+    let names = frozen("metrics.txt");
     Ok(names.lines().filter(|name| !known.contains(name)).map(|name| format!("metric {name}")).collect())
 }
 
@@ -106,8 +137,9 @@ fn a_key_that_is_gone_or_has_another_type_is_noticed() {
         assert!(has(&answer, path, kind), "{path}");
     }
     for (path, kind) in
-        [(".sites[].id", "number"), (".sites[].name", "string"), (".sites.a", "object"), (".total", "null")]
+        [(".sites[].id", "number"), (".sites[].name", "string"), (".sites.a", "string"), (".sites", "string")]
     {
         assert!(!has(&answer, path, kind), "{path}");
     }
+    assert_eq!(Vec::from_iter(leaves(&answer, "")), [".sites[].id string", ".sites[].voters.* bool"]);
 }

@@ -58,6 +58,7 @@ pub(super) fn opens_whole(installation: &mut Installation) -> anyhow::Result<()>
     installation.start(HUB)?;
     installation.sites().iter().try_for_each(|site| has_footage(installation, HUB, site))?;
     has_decisions(installation)?;
+    is_exported_with_its_signatures(installation)?;
     has_settings_and_case(installation)?;
     has_waits_factor_and_update(installation)
 }
@@ -128,6 +129,19 @@ fn has_decisions(installation: &Installation) -> anyhow::Result<()> {
         sha256(&installation.get(HUB, text(&job["path"]))?.body) == job["sha256"],
         "the export job's file differs"
     );
+    Ok(())
+}
+
+/// Recorders sign from 0.3.0 on. Earlier footage has to be intact, and must not pass for signed.
+fn is_exported_with_its_signatures(installation: &Installation) -> anyhow::Result<()> {
+    let segment = &installation.expected["segments"][HUB][SHOP][0];
+    let from_us = segment["from_us"].as_i64().context("a segment")? + 1_000_000;
+    let path = format!("/sites/{SHOP}/cameras/till-1/export.mp4?from={from_us}&to={}", from_us + 2_000_000);
+    std::fs::write(installation.path("again-at-hub.mp4"), installation.get(HUB, &path)?.body)?;
+    let printed = installation.must_run("holdfast verify again-at-hub.mp4 --json")?;
+    let report: Value = serde_json::from_str(printed.lines().last().unwrap_or_default())?;
+    let role = if installation.expected.get("signed").is_some() { "recorder" } else { "unsigned" };
+    ensure!(report["footage"][0]["role"] == role, "expected the role `{role}`: {report:#}");
     Ok(())
 }
 

@@ -22,7 +22,6 @@ pub(super) const SHOP: &str = "shop-1";
 pub(super) const PATIENCE: Duration = Duration::from_secs(90);
 
 pub(super) struct Installation {
-    pub(super) release: &'static str,
     pub(super) expected: Value,
     pub(super) running: BTreeMap<String, Process>,
     /// Seconds that the programs' clock is ahead.
@@ -55,7 +54,7 @@ pub(super) fn items(value: &Value) -> &[Value] {
 
 impl Installation {
     /// Moves this thread, and so all that it starts, into a new network namespace: the configurations have fixed ports.
-    pub(super) fn unpack(release: &'static str) -> anyhow::Result<Self> {
+    pub(super) fn unpack(release: &str) -> anyhow::Result<Self> {
         unshare(CloneFlags::CLONE_NEWNET).context("make a network namespace: this test needs root")?;
         ensure!(Command::new("ip").args(["link", "set", "lo", "up"]).status()?.success(), "no loopback");
         let dir = tempfile::Builder::new().prefix("holdfast-released-").tempdir()?;
@@ -75,7 +74,7 @@ impl Installation {
         let config =
             ureq::Agent::config_builder().http_status_as_error(false).proxy(None).tls_config(tls.build());
         let agent = config.timeout_global(Some(PATIENCE)).max_idle_connections(0).build().into();
-        Ok(Self { release, expected, running: BTreeMap::new(), shift_s, agent, dir, folder: "" })
+        Ok(Self { expected, running: BTreeMap::new(), shift_s, agent, dir, folder: "" })
     }
 
     /// Goes on with a further installation of the pack, such as `with-store`.

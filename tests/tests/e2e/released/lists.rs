@@ -1,4 +1,4 @@
-//! Commands, flags, configuration keys and described operations of earlier releases are still there.
+//! Commands, flags, configuration keys and described operations of the last release are still there.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, Output};
@@ -7,26 +7,16 @@ use serde_json::Value;
 use testbed::rig::programs;
 
 use super::installation::{items, text};
-use super::{FIFTH, FIRST, FOURTH, SECOND, THIRD, blocks, frozen};
+use super::{blocks, freeze, frozen};
 
 fn run(words: &[&str]) -> Output {
     let program = programs::sibling_binary(words[0]).expect("the program is built");
     Command::new(program).args(&words[1..]).output().expect("the program starts")
 }
 
-/// The lines of all releases, each once.
-fn lines(name: &str) -> BTreeSet<String> {
-    [FIRST, SECOND, THIRD, FOURTH, FIFTH]
-        .map(|release| frozen(release, name))
-        .concat()
-        .lines()
-        .map(str::to_owned)
-        .collect()
-}
-
 #[test]
 fn every_command_and_flag_is_accepted() {
-    for line in lines("commands.txt") {
+    for line in frozen("commands.txt").lines() {
         let (command, flags) = line.split_once(" |").unwrap();
         // A flag can be given once, so each of its values needs a run. `--help` has them parsed, and nothing done.
         let mut values: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -66,7 +56,7 @@ fn every_configuration_key_is_known() {
         printed.contains(&format!("{}: is a section, but must be", key.replace("[]", "[0]")))
     };
     assert!(!is_known("site-agent", "camera[].stream[].never_offered"));
-    for line in lines("keys.txt") {
+    for line in frozen("keys.txt").lines() {
         let (program, key) = line.split_once(' ').unwrap();
         assert!(is_known(program, key), "{line}");
     }
@@ -84,7 +74,7 @@ fn add_names(api: &Value, schema: &Value, path: &str, within: &[&str], names: &m
     for inner in ["oneOf", "allOf", "anyOf"].iter().flat_map(|key| items(&schema[key])) {
         add_names(api, inner, path, within, names);
     }
-    for (key, inner) in schema["properties"].as_object().into_iter().flatten() {
+    for (key, inner) in members(&schema["properties"]) {
         names.insert(format!("{path}.{key}"));
         add_names(api, inner, &format!("{path}.{key}"), within, names);
     }
@@ -95,33 +85,43 @@ fn add_names(api: &Value, schema: &Value, path: &str, within: &[&str], names: &m
     }
 }
 
+/// The parameters, keys and words of an operation's request and of its successful answers.
+fn names_of(api: &Value, operation: &Value) -> BTreeSet<String> {
+    let parameters = items(&operation["parameters"]).iter();
+    let mut names = parameters.map(|parameter| format!("?{}", text(&parameter["name"]))).collect();
+    let answers = members(&operation["responses"]).filter(|(status, _)| status.starts_with(['1', '2']));
+    for (side, body) in
+        answers.map(|(_, body)| ("answer", body)).chain([("request", &operation["requestBody"])])
+    {
+        for (_, content) in members(&body["content"]) {
+            add_names(api, &content["schema"], side, &[], &mut names);
+        }
+    }
+    names
+}
+
+fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flatten()
+}
+
 #[test]
 fn the_description_of_the_api_has_only_gained() {
     // A test of the hub compares this file with the routes.
     let description = std::fs::read(checks::root().join("docs/reference/openapi.json")).unwrap();
     let api: Value = serde_json::from_slice(&description).unwrap();
-    let mut gone = Vec::new();
-    let described = [SECOND, THIRD, FOURTH, FIFTH].map(|release| frozen(release, "description.txt")).concat();
-    for (head, before) in blocks(&described) {
-        let (method, path) = head.split_once(' ').unwrap();
-        let operation = &api["paths"][path][method.to_lowercase()];
-        assert!(operation.is_object(), "{head} is gone");
-        let mut names: BTreeSet<String> = items(&operation["parameters"])
-            .iter()
-            .map(|parameter| format!("?{}", text(&parameter["name"])))
-            .collect();
-        let answers = operation["responses"]
-            .as_object()
-            .unwrap()
-            .iter()
-            .filter(|(status, _)| status.starts_with(['1', '2']));
-        for (side, body) in
-            answers.map(|(_, body)| ("answer", body)).chain([("request", &operation["requestBody"])])
-        {
-            for content in body["content"].as_object().into_iter().flat_map(|kinds| kinds.values()) {
-                add_names(&api, &content["schema"], side, &[], &mut names);
-            }
+    let mut operations = BTreeMap::new();
+    for (path, methods) in members(&api["paths"]) {
+        for (method, operation) in members(methods) {
+            operations.insert(format!("{} {path}", method.to_uppercase()), names_of(&api, operation));
         }
+    }
+    let present =
+        operations.iter().flat_map(|(head, names)| [format!("> {head}")].into_iter().chain(names.clone()));
+    freeze("description.txt", &Vec::from_iter(present)).unwrap();
+
+    let mut gone = Vec::new();
+    for (head, before) in blocks(&frozen("description.txt")) {
+        let Some(names) = operations.get(head) else { panic!("{head} is gone") };
         gone.extend(
             before.into_iter().filter(|name| !names.contains(*name)).map(|name| format!("{head}: {name}")),
         );

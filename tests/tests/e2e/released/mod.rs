@@ -1,4 +1,4 @@
-//! What earlier releases stored opens whole, and what they offered still works. `tests/released` has the evidence.
+//! What any release stored opens whole, and what the last one offered still works. `tests/released` has the evidence.
 
 mod answers;
 mod behaviour;
@@ -8,6 +8,7 @@ mod installation;
 mod lists;
 mod store;
 mod two_rooms;
+mod upgrade;
 
 use std::path::{Path, PathBuf};
 
@@ -17,13 +18,22 @@ const THIRD: &str = "4acab18f";
 const FOURTH: &str = "d11159c3";
 const FIFTH: &str = "634ffe54";
 const SIXTH: &str = "64260603";
+/// The release whose manual is the promise.
+const LAST: &str = SIXTH;
 
 fn frozen_file(release: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(release).join(name)
 }
 
-fn frozen(release: &str, name: &str) -> String {
-    std::fs::read_to_string(frozen_file(release, name)).expect("each release has this list")
+/// One of the lists of what the last release offered.
+fn frozen(name: &str) -> String {
+    std::fs::read_to_string(frozen_file(LAST, name)).expect("the last release has this list")
+}
+
+/// Writes a list for the next release, if `HOLDFAST_FREEZE` names a folder for it.
+fn freeze(name: &str, lines: &[String]) -> std::io::Result<()> {
+    let Some(folder) = std::env::var_os("HOLDFAST_FREEZE") else { return Ok(()) };
+    std::fs::write(Path::new(&folder).join(name), lines.join("\n") + "\n")
 }
 
 /// Each line that begins with `> `, with the lines below it.
@@ -38,32 +48,33 @@ fn blocks(text: &str) -> Vec<(&str, Vec<&str>)> {
     blocks
 }
 
-fn opens_whole_and_answers_as_before(release: &'static str) -> anyhow::Result<()> {
+fn opens_whole_and_goes_on_recording(release: &str) -> anyhow::Result<()> {
     let mut installation = installation::Installation::unpack(release)?;
+    if release == FIRST {
+        upgrade::take_the_changelogs_steps(&installation)?;
+    }
     data::opens_whole(&mut installation)?;
     behaviour::goes_on_recording(&mut installation)?;
-    answers::are_as_before(&installation)?;
-    behaviour::signals_do_what_they_did(&mut installation)?;
-    if release == FIRST {
-        behaviour::allows_no_later_address(&mut installation)?;
-        behaviour::one_key_ends_the_old_behaviour(&mut installation)?;
+    if release == LAST {
+        answers::are_as_promised(&installation)?;
+        behaviour::signals_reload_and_restart(&mut installation)?;
     }
     data::is_unchanged(installation)
 }
 
 #[test]
-fn an_installation_of_2be55a4_opens_whole_and_answers_as_before() {
-    opens_whole_and_answers_as_before(FIRST).unwrap();
+fn an_installation_of_2be55a4_opens_whole_and_goes_on_recording() {
+    opens_whole_and_goes_on_recording(FIRST).unwrap();
 }
 
 #[test]
-fn an_installation_of_1928378e_opens_whole_and_answers_as_before() {
-    opens_whole_and_answers_as_before(SECOND).unwrap();
+fn an_installation_of_1928378e_opens_whole_and_goes_on_recording() {
+    opens_whole_and_goes_on_recording(SECOND).unwrap();
 }
 
 #[test]
-fn an_installation_of_4acab18f_opens_whole_and_answers_as_before() {
-    opens_whole_and_answers_as_before(THIRD).unwrap();
+fn an_installation_of_4acab18f_opens_whole_and_goes_on_recording() {
+    opens_whole_and_goes_on_recording(THIRD).unwrap();
 }
 
 #[test]
@@ -72,8 +83,8 @@ fn a_store_of_4acab18f_is_read_by_its_hub_and_by_a_rebuilt_one() {
 }
 
 #[test]
-fn an_installation_of_d11159c3_opens_whole_and_answers_as_before() {
-    opens_whole_and_answers_as_before(FOURTH).unwrap();
+fn an_installation_of_d11159c3_opens_whole_and_goes_on_recording() {
+    opens_whole_and_goes_on_recording(FOURTH).unwrap();
 }
 
 #[test]
@@ -82,8 +93,8 @@ fn a_store_of_d11159c3_is_read_by_its_hub_and_by_a_rebuilt_one() {
 }
 
 #[test]
-fn an_installation_of_634ffe54_opens_whole_and_answers_as_before() {
-    opens_whole_and_answers_as_before(FIFTH).unwrap();
+fn an_installation_of_634ffe54_opens_whole_and_goes_on_recording() {
+    opens_whole_and_goes_on_recording(FIFTH).unwrap();
 }
 
 #[test]
@@ -97,12 +108,8 @@ fn encrypted_footage_roles_and_approvals_of_634ffe54_are_read_by_three_nodes() {
 }
 
 #[test]
-fn an_installation_of_64260603_opens_whole_and_goes_on_recording() {
-    let mut installation = installation::Installation::unpack(SIXTH).unwrap();
-    data::opens_whole(&mut installation).unwrap();
-    behaviour::goes_on_recording(&mut installation).unwrap();
-    behaviour::signals_do_what_they_did(&mut installation).unwrap();
-    data::is_unchanged(installation).unwrap();
+fn an_installation_of_64260603_opens_whole_and_answers_as_its_manual_says() {
+    opens_whole_and_goes_on_recording(SIXTH).unwrap();
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::fs;
 
 use anyhow::{Context, ensure};
+use serde_json::{Value, json};
 
 use super::data::{ensure_includes, has_segments, sha256};
 use super::installation::{HUB, Installation, items, text};
@@ -17,9 +18,12 @@ pub(super) fn is_read_whole(installation: Installation) -> anyhow::Result<()> {
 
     fs::remove_dir_all(installation.path("hub"))?;
     fs::remove_dir_all(installation.path("ca"))?;
-    installation.must_run(&format!(
-        "dc-hub rebuild --recovery-key-file recovery.key --store {store} --address 127.0.0.1:7443 --config hub/hub.toml"
+    let rebuilt = installation.must_run(&format!(
+        "dc-hub rebuild --json --recovery-key-file recovery.key --store {store} --address 127.0.0.1:7443 --config hub/hub.toml"
     ))?;
+    let rebuilt: Value = serde_json::from_str(rebuilt.lines().last().unwrap_or_default())?;
+    // The configuration in each backup has an empty section that today's hub doesn't know.
+    ensure!(rebuilt["warnings"] == json!([]), "{rebuilt:#}");
     has_everything(&mut installation)?;
 
     for (object, hash) in installation.expected["objects"].as_object().context("objects")? {
