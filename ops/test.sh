@@ -98,7 +98,7 @@ for need in "${needs[@]}"; do
             ;;
         optimised) ops/package.sh --programs >/dev/null ;;
         analytics) ops/scripts/test-analytics.sh ;;
-        *) ops/scripts/release-cache.sh "$need" >/dev/null ;;
+        last_release) ops/scripts/release-cache.sh >/dev/null ;;
     esac
 done
 exec cargo nextest run --locked --workspace --run-ignored only --profile long --filterset "$filter"

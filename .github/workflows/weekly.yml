@@ -12,7 +12,7 @@ permissions:
 jobs:
   long:
     runs-on: ubuntu-24.04
-    # A new machine builds everything first, and for some parts an earlier release or the packages for arm64.
+    # A new machine builds everything first, and for some parts the last release or the packages for arm64.
     timeout-minutes: 150
     strategy:
       fail-fast: false
@@ -26,7 +26,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          # The earlier releases are built from the history.
+          # The last release is built from the history.
           fetch-depth: 0
       - uses: actions/setup-node@v7
         with:

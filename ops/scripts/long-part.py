@@ -23,10 +23,7 @@ MINUTES = {
 }
 # What takes long to build or fetch. Tests with the same need share a part, so that only one machine waits for it.
 NEEDS = {
-    "1928378e": r"1928378e|e2e::long::(\w+_releases|store_sites)::|e2e::pruning::",
-    "4acab18f": r"4acab18f|::cases_work_during_an_update|e2e::updates::carrying::",
-    "d11159c3": r"d11159c3",
-    "634ffe54": r"634ffe54",
+    "last_release": r"_the_last_release_",
     "release": r" release::|e2e::long::(arm64|containers)::",
     "optimised": r"e2e::long::(fleet::|update::.*_under_load_)",
     "analytics": r"e2e::long::real_footage::",
@@ -40,8 +37,8 @@ def minutes(tests: list[str]) -> float:
 def needs(test: str) -> list[str]:
     """The first one decides with which tests it shares a part.
 
-    >>> needs("a e2e::long::update::of_4acab18f_under_load_x"), needs("a x")
-    (['4acab18f', 'optimised'], [])
+    >>> needs("a e2e::long::update::of_the_last_release_under_load_x"), needs("a x")
+    (['last_release', 'optimised'], [])
     """
     return [name for name, pattern in NEEDS.items() if re.search(pattern, test)]
 
@@ -51,8 +48,8 @@ def split(tests: list[str], count: int) -> list[list[str]]:
 
     >>> split(["a x", "a y", "b for_ten_minutes", "a z"], 2)
     [['b for_ten_minutes'], ['a x', 'a y', 'a z']]
-    >>> split(["a x", "a of_4acab18f", "b of_4acab18f"], 3)
-    [['a of_4acab18f', 'b of_4acab18f'], ['a x'], []]
+    >>> split(["a x", "a of_the_last_release_x", "b of_the_last_release_x"], 3)
+    [['a of_the_last_release_x', 'b of_the_last_release_x'], ['a x'], []]
     """
     bundles: dict[str, list[str]] = {}
     for test in sorted(tests):

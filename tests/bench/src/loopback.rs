@@ -139,7 +139,7 @@ impl Installation {
             authority: authority(&self.dir),
         };
         let agent = Daemon::new(installed, free_place()?, TIMEOUTS);
-        self.programs.iter().try_for_each(|programs| agent.install_earlier(programs))?;
+        agent.install(self.programs.as_deref());
         agent.start_with(&[
             format!("HOLDFAST__ARCHIVE__DIR={}", archive.display()),
             format!("HOLDFAST__HTTP__LISTEN={}", agent.http()),
@@ -220,7 +220,7 @@ fn make_node(
         name,
     };
     let node = Daemon::new(installed, place, TIMEOUTS);
-    plan.programs.iter().try_for_each(|programs| node.install_earlier(programs))?;
+    node.install(plan.programs.as_deref());
     Ok(node)
 }
 

@@ -129,9 +129,7 @@ fn rig_of(dir: &Path, sites: usize, args: &Args) -> anyhow::Result<Rig> {
     let site = |number| Ok(SiteSpec::new(SiteId::new(format!("shop-{number}"))?, vec![camera.clone()]));
     let rig =
         Rig::new(dir, &(1..=sites).map(site).collect::<anyhow::Result<Vec<_>>>()?, &Settings::default())?;
-    if let Some(programs) = &args.programs {
-        rig.daemons().try_for_each(|daemon| daemon.install_earlier(programs))?;
-    }
+    rig.daemons().for_each(|daemon| daemon.install(args.programs.as_deref()));
     Ok(rig)
 }
 

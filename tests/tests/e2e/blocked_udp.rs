@@ -73,7 +73,6 @@ fn a_gateway_renews_and_carries_a_standby_without_udp() {
     });
 }
 
-/// All that a site of release 1928378e can do without UDP is to send heartbeats over TLS.
 #[test]
 fn a_site_of_which_only_heartbeats_arrive_is_a_problem() {
     play(&[site("shop-1", Vec::new())], &QUICK, |scene| {
@@ -100,6 +99,8 @@ async fn send_heartbeats(identity: &Identity, hub: std::net::SocketAddr) -> anyh
         origin: origin.clone(),
         purpose: proto::Purpose::Beats.into(),
         path: "wan".to_owned(),
+        software: wire::version::SITE_SOFTWARE.to_owned(),
+        knows_received: true,
         ..Default::default()
     };
     let beats =

@@ -12,13 +12,10 @@ use media::proof::verify_export;
 use retention::plan::DeletionRules;
 use retention::{OwedLedgers, PRUNING_MARGIN, PruningRules, prune};
 use serde_json::{Value, json};
-use testbed::rig::programs::Release;
 use testbed::rig::{Daemon, EmulatedWan, Rig, RigPlan, eventually, programs};
 use wire::clock::wall;
 use wire::proto::GapCause;
 use wire::{LedgerId, Seq, UnixMicros};
-
-use super::long::update::install_release;
 
 const CAMERA: &str = "/sites/shop-1/cameras/till-1";
 
@@ -281,39 +278,6 @@ fn site_and_hub_prune_by_themselves_what_has_been_gone_for_the_margin() {
         }
         await_in_sync(agent, hub)?;
         [agent, hub].into_iter().try_for_each(|daemon| footage.await_served(daemon, 2))
-    })
-    .unwrap();
-}
-
-#[test]
-#[ignore = "long: needs the previous release; ops/test.sh --long"]
-fn a_site_of_the_previous_release_reconciles_with_a_pruned_hub() {
-    with_nodes(1, |rig| {
-        let (agent, hub) = (&rig.sites[0].agent, &rig.hubs[0]);
-        install_release(Release::Second, rig, rig.dir())?;
-        hub.install(None);
-        rig.start()?;
-        let footage = Footage::record(agent, hub)?;
-        footage.prune(hub, 2, true)?;
-        hub.start()?;
-        agent.start()?;
-        await_in_sync(agent, hub)?;
-        footage.await_served(hub, 2)?;
-
-        agent.stop()?;
-        replace_machine(agent)?;
-        eventually("the hub says what the site can't restore", PATIENCE, || {
-            let status = hub.get("/status")?;
-            ensure!(status["sites"]["shop-1"]["unrestorable_ledgers"] == 1, "{status:#}");
-            ensure!(status["problems"].to_string().contains("pruned"), "{status:#}");
-            Ok(())
-        })?;
-        await_in_sync(agent, hub)?;
-        agent.stop()?;
-        agent.install(None);
-        agent.start()?;
-        eventually("the restore is allowed", PATIENCE, || hub.holdfast("restore allow shop-1 --for 1h"))?;
-        footage.await_served(agent, 2)
     })
     .unwrap();
 }

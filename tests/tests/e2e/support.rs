@@ -2,9 +2,8 @@
 
 use anyhow::{Context, ensure};
 use holdfast_tests::account::stop_and_verify_merged;
-use holdfast_tests::scene::{CAMERA_SPEC, PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
+use holdfast_tests::scene::{CAMERA_SPEC, PATIENCE, QUICK, STANDBY, Scene, Side, play, site};
 use serde_json::{Value, json};
-use testbed::rig::programs::Release;
 use testbed::rig::{CameraPlan, Daemon, eventually};
 use wire::clock::wall;
 
@@ -170,24 +169,5 @@ fn the_log_reaches_back_before_a_crash_and_no_secret_is_in_it_or_in_the_report()
         let found = report(scene)?;
         ensure!(found["missing"][0].is_string() && found["hub"]["why"].is_object(), "{found}");
         Ok(())
-    });
-}
-
-#[test]
-#[ignore = "long: needs an earlier release"]
-fn a_site_of_634ffe54_says_that_it_is_too_old_and_records_on() {
-    play(&[site("shop-1", vec![camera("door")])], &QUICK, |scene| {
-        scene.rig.sites[0].install_earlier(&Release::Fifth.programs()?)?;
-        scene.start()?;
-        for command in ["site logs shop-1", "site restart shop-1 --yes", "camera restart shop-1 door --yes"] {
-            ensure_refused(&scene.rig.hubs[0], command, "is too old to")?;
-        }
-        eventually("the report has what such a site can give", PATIENCE, || {
-            let found = report(scene)?;
-            let missing = found["missing"].to_string();
-            ensure!(missing.contains("too old") && found["cameras"]["door"].is_object(), "{missing}");
-            Ok(())
-        })?;
-        scene.await_recorded(Side::Hub, 0, wall(), 2.0)
     });
 }

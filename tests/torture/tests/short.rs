@@ -251,8 +251,8 @@ fn histories_of_settings_break_no_rule_in_every_scenario() {
 
 #[test]
 #[ignore = "long: `ops/test.sh --long`"]
-fn an_update_from_4acab18f_breaks_no_rule_in_every_scenario() {
-    let release = testbed::rig::programs::Release::Third.programs().unwrap();
+fn an_update_from_the_last_release_breaks_no_rule_in_every_scenario() {
+    let release = testbed::rig::programs::last_release().unwrap();
     (12..14)
         .for_each(|seed| history_holds(&format!("--seed {seed} --for 120 --release {}", release.display())));
 }

@@ -110,10 +110,8 @@ fn install<N: Network>(network: N, dir: &Path, args: &Args) -> anyhow::Result<Ri
     let timeouts = Timeouts { start: PATIENCE, silence: PATIENCE };
     let rig =
         Rig::on(network, dir, RigPlan { timeouts, ..RigPlan::new(NODES, vec![site], Settings::default()) })?;
-    if let Some(programs) = &args.programs {
-        rig.daemons().try_for_each(|daemon| daemon.install_earlier(programs))?;
-        rig.sites[0].gateway.iter().for_each(|gateway| gateway.install(Some(programs)));
-    }
+    rig.daemons().for_each(|daemon| daemon.install(args.programs.as_deref()));
+    rig.sites[0].gateway.iter().for_each(|gateway| gateway.install(args.programs.as_deref()));
     Ok(rig)
 }
 

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::ops::Deref;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, ensure};
@@ -108,20 +108,6 @@ impl Daemon {
         let changed = changed(&text);
         ensure!(changed != text, "{} is configured otherwise", self.name);
         std::fs::write(&self.config, changed).context("write the configuration")
-    }
-
-    /// Like [`Self::install`]. An earlier release refuses sections that it doesn't know, even if they set nothing, so those go.
-    pub fn install_earlier(&self, release: &Path) -> anyhow::Result<()> {
-        let text = std::fs::read_to_string(&self.config).context("read the configuration")?;
-        let lines: Vec<_> = text.lines().collect();
-        let is_empty_section = |at: usize| {
-            let next = lines[at + 1..].iter().find(|line| !line.is_empty() && !line.starts_with('#'));
-            lines[at].starts_with('[') && next.is_none_or(|next| next.starts_with('['))
-        };
-        let kept: String =
-            (0..lines.len()).filter(|at| !is_empty_section(*at)).flat_map(|at| [lines[at], "\n"]).collect();
-        self.install(Some(release));
-        std::fs::write(&self.config, kept).context("write the configuration")
     }
 
     /// From its next start on, also on loopback.

@@ -24,8 +24,7 @@ use super::plan::{RigPlan, SiteSpec};
 use super::site::Site;
 
 /// Adds a node to the installation in `dir`, and returns its configuration file. If the installation is new, the node gets
-/// the issuing authority. Its changes don't wait, so that tests see their effect and earlier releases can read the file: see
-/// [`Daemon::set_wait`].
+/// the issuing authority. Its changes don't wait, so that tests see their effect: see [`Daemon::set_wait`].
 pub fn install_node(dir: &Path, node: HubPlan) -> anyhow::Result<PathBuf> {
     let plan = InstallationPlan { hub: Some(node), ..InstallationPlan::new(dir.join("installation")) };
     let config = init::init(&plan)?.hub.context("the plan has a hub")?;

@@ -171,29 +171,9 @@ pub mod programs {
             .env_remove("NO_PROXY")
     }
 
-    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    pub enum Release {
-        /// 1928378e
-        Second,
-        /// 4acab18f
-        Third,
-        /// d11159c3
-        Fourth,
-        /// 634ffe54
-        Fifth,
-    }
-
-    impl Release {
-        /// The folder with its programs, which are built the first time.
-        pub fn programs(self) -> anyhow::Result<PathBuf> {
-            let commit = match self {
-                Self::Second => "1928378e",
-                Self::Third => "4acab18f",
-                Self::Fourth => "d11159c3",
-                Self::Fifth => "634ffe54",
-            };
-            built_by("ops/scripts/release-cache.sh", &[commit])
-        }
+    /// The folder with the programs of the last release, which are built the first time.
+    pub fn last_release() -> anyhow::Result<PathBuf> {
+        built_by("ops/scripts/release-cache.sh", &[])
     }
 
     /// The folder with the programs of this source as the packages have them. They are built if they are out of date.

@@ -1,15 +1,13 @@
-//! Cases on bad days: damage, wrong clocks at three nodes, a restored log, an update, and their honest end.
+//! Cases on bad days: damage, wrong clocks at three nodes, a restored log, and their honest end.
 
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{self, Cluster, play_in, play_with_store};
+use holdfast_tests::cluster::{self, Cluster, play_with_store};
 use holdfast_tests::scene::PATIENCE;
-use testbed::rig::programs::Release;
-use testbed::rig::{Daemon, StoreKind, eventually, programs};
+use testbed::rig::{StoreKind, eventually, programs};
 use wire::clock::wall;
 
-use super::update::install_release;
 use crate::e2e::case_copies::{
     Shared, await_case_problems, clock, drain_and_remove, maker_first, start_once_with, three_nodes,
 };
@@ -135,34 +133,5 @@ fn a_log_that_is_restored_from_an_earlier_backup_gets_its_cases_back() {
         maker.start()?;
         case.await_served_by(maker)?;
         case.await_copies(maker, 1, false)
-    });
-}
-
-#[test]
-#[ignore = "long"]
-fn cases_work_during_an_update_and_are_taken_over_when_it_ends() {
-    let cluster = Cluster::new(three_nodes()).unwrap();
-    install_release(Release::Third, &*cluster, cluster.dir()).unwrap();
-    play_in(cluster, |cluster| {
-        let update = |node: &Daemon| {
-            node.stop()?;
-            node.install(None);
-            node.start()
-        };
-        let [maker, one, other] = maker_first(cluster)?;
-        let mut cases = vec![Shared::make(maker, "7")?];
-        [maker, one].into_iter().try_for_each(update)?;
-        cases.push(eventually("a case is made", PATIENCE, || Shared::make(one, "8"))?);
-        for node in [maker, one, other] {
-            cases.iter().try_for_each(|case| case.await_served_by(node))?;
-        }
-        let problems = await_case_problems(one, &["case_single_copy"])?;
-        ensure!(problems.to_string().contains("once all its nodes are updated"), "{problems}");
-
-        update(other)?;
-        cases.iter().try_for_each(|case| case.await_copies(one, 2, false))?;
-        await_case_problems(one, &[])?;
-        maker.kill()?;
-        cases.iter().try_for_each(|case| case.await_served_by(other))
     });
 }

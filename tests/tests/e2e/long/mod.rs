@@ -3,12 +3,10 @@
 mod arm64;
 mod case_copies;
 mod containers;
-mod events_releases;
 mod fleet;
 mod real_footage;
-mod signatures_releases;
 mod site_updates;
-mod store_sites;
+mod store_outage;
 mod trouble;
-pub(crate) mod update;
+mod update;
 mod worst_gaps;

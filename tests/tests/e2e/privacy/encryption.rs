@@ -493,34 +493,3 @@ fn a_hub_that_is_rebuilt_from_its_store_takes_the_locked_backlog_by_itself() {
         plays(shop, shop, unsent)
     });
 }
-
-#[test]
-#[ignore = "long: builds release d11159c3"]
-fn release_d11159c3_refuses_an_encrypted_archive_and_changes_nothing() {
-    let earlier = programs::Release::Fourth.programs().unwrap().join("site-agent");
-    play(&shops(1), &QUICK, |scene| {
-        let shop = &scene.rig.sites[0];
-        let config = fs::read_to_string(&shop.config)?;
-        scene.rig.start_encrypted()?;
-        record(shop).and_then(|_| shop.kill())?;
-        fs::write(&shop.config, config)?;
-        let files = list_files(&shop.archive)?;
-        for (command, path) in
-            [("run --config", &shop.config), ("recover --config", &shop.config), ("verify", &shop.archive)]
-        {
-            let output = Command::new("timeout")
-                .arg("20")
-                .arg(&earlier)
-                .args(command.split(' '))
-                .arg(path)
-                .output()?;
-            let said = String::from_utf8([output.stdout, output.stderr].concat())?;
-            ensure!(
-                !output.status.success() && said.contains("lock") && !said.contains("BAD"),
-                "{command}: {said}"
-            );
-        }
-        ensure!(list_files(&shop.archive)? == files);
-        Ok(())
-    });
-}

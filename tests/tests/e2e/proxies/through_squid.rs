@@ -6,7 +6,6 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
 use serde_json::Value;
-use testbed::rig::programs::Release;
 use testbed::rig::{GatewayLine, StoreKind, TestStore, eventually};
 use wire::clock::wall;
 
@@ -47,12 +46,10 @@ fn await_problem_of_site(scene: &Scene, what: &str) -> anyhow::Result<()> {
     await_said(what, || Ok(scene.holdfast(Side::Site, 0, &["status"])?["problems"].take()))
 }
 
-/// Without `release`, the hub is of this build.
-fn a_site_and_its_gateway_get_through(release: Option<Release>) {
+#[test]
+#[ignore = "long: needs Squid"]
+fn a_site_and_its_gateway_get_through_if_the_hubs_domain_is_excepted() {
     play(&[site("shop-1", vec![camera("till-1")]).with_gateway(GatewayLine::Wan)], &STANDBY, |scene| {
-        if let Some(release) = release {
-            scene.rig.hubs[0].install_earlier(&release.programs()?)?;
-        }
         let mut squid = behind_squid(scene)?;
         squid.start(&[LOGIN], DOMAIN)?;
         scene.start()?;
@@ -62,18 +59,6 @@ fn a_site_and_its_gateway_get_through(release: Option<Release>) {
         scene.await_recorded(Side::Hub, 0, wall(), 1.0)?;
         scene.rig.stop()
     });
-}
-
-#[test]
-#[ignore = "long: needs Squid"]
-fn a_site_and_its_gateway_get_through_if_the_hubs_domain_is_excepted() {
-    a_site_and_its_gateway_get_through(None);
-}
-
-#[test]
-#[ignore = "long: needs Squid and an earlier release"]
-fn they_also_reach_a_hub_of_634ffe54() {
-    a_site_and_its_gateway_get_through(Some(Release::Fifth));
 }
 
 #[test]

@@ -80,17 +80,12 @@ impl Period {
 }
 
 impl Exported {
-    pub(super) fn verify(&self, flags: &[&str]) -> anyhow::Result<Verification> {
-        self.verify_by(None, flags)
-    }
-
     pub(super) fn verify_with(&self, authority: &Path) -> anyhow::Result<Verification> {
         self.verify(&["--ca", &authority.to_string_lossy()])
     }
 
-    /// With the `holdfast` in the folder of a release; with `None`, that of this build.
-    pub(super) fn verify_by(&self, release: Option<&Path>, flags: &[&str]) -> anyhow::Result<Verification> {
-        let program = programs::of_release("holdfast", release)?;
+    pub(super) fn verify(&self, flags: &[&str]) -> anyhow::Result<Verification> {
+        let program = programs::sibling_binary("holdfast")?;
         let run =
             |more: &[&str]| Command::new(&program).arg("verify").arg(&self.0).args(flags).args(more).output();
         let (plain, json) = (run(&[])?, run(&["--json"])?);

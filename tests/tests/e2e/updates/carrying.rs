@@ -8,11 +8,8 @@ use holdfast_tests::cluster::{Cluster, Layout, play_in};
 use holdfast_tests::packages::{Signer, install};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
-use testbed::rig::programs::Release;
 use testbed::rig::{Daemon, eventually, wait_until};
 use update::{Outcome, Places, State};
-
-use crate::e2e::long::update::install_release;
 
 const PACKAGE_BYTES: usize = 3_000_000;
 /// So that the download lasts three seconds.
@@ -115,23 +112,21 @@ fn a_download_goes_on_at_another_keeper_and_a_site_that_goes_back_stops_the_upda
 
 #[test]
 #[ignore = "long"]
-fn a_site_of_an_earlier_release_is_offline_until_it_returns_and_is_then_named_too_old() {
+fn a_site_that_is_offline_gets_its_update_when_it_returns() {
     let cluster = Cluster::new(Layout { hubs: 1, sites: 1, one_camera: true, ..Layout::default() }).unwrap();
-    install_release(Release::Third, &*cluster, cluster.dir()).unwrap();
-    cluster.hubs[0].install(None);
     play_in(cluster, |cluster| {
-        let (hub, shop) = (&cluster.hubs[0], &cluster.sites[0]);
-        wait_until("the list of sites says so", PATIENCE, || {
-            Ok(hub.get("/sites")?.to_string().contains(r#""updates":"too_old""#))
-        })?;
+        let hub = &cluster.hubs[0];
+        let shop = &cluster.sites[0];
+        let signer = Signer::new(cluster.dir(), "operator")?;
+        signer.pin_at(shop)?;
         shop.stop()?;
-        let package = Signer::new(cluster.dir(), "operator")?.package("0.4.1-1", "amd64", 1000)?;
+        let package = signer.package("0.4.1-1", "amd64", 1000)?;
         let begun = hub.holdfast_of(None, &format!("update {} --all --timeout 2", package.display()))?;
         ensure!(!begun.succeeded && states(&begun.json) == json!(["offline"]), "{begun:?}");
         shop.start()?;
-        let ended = hub.holdfast_of(None, "update --show 1")?;
-        ensure!(!ended.succeeded && ended.json["state"] == "incomplete", "{ended:?}");
-        ensure!(states(&ended.json) == json!(["too_old"]), "{ended:?}");
+        install(shop, &package, State::Installed.into())?;
+        let done = hub.holdfast("update --show 1")?;
+        ensure!(done["state"] == "done" && states(&done) == json!(["updated"]), "{done:#}");
         Ok(())
     });
 }

@@ -83,10 +83,7 @@ impl<N: Lines> Player<N> {
 
     pub(super) fn ask_a_node(&mut self) {
         self.note_acked();
-        // 4acab18f is known to give false answers, such as "not received yet" from an old copy of the log.
-        let mut nodes = self.stage.answering_nodes();
-        nodes.retain(|node| self.stage.hubs[*node].is_current());
-        let Some(&node) = nodes.choose(&mut self.chance) else { return };
+        let Some(&node) = self.stage.answering_nodes().choose(&mut self.chance) else { return };
         let site = self.chance.random_range(0..SITES);
         if self.sites[site].is_to_come {
             return;
@@ -158,7 +155,6 @@ impl<N: Lines> Player<N> {
     fn must_know_thin_line(&self, site: usize) -> bool {
         let since = (wire::clock::wall() - NOTICED_WITHIN).0;
         self.past.is_calm_since(since)
-            && self.stage.daemons().all(|daemon| daemon.is_current())
             && !self.sites[site].is_gone
             && !self.past.accepted_lines.contains(&site)
     }
@@ -268,8 +264,7 @@ impl<N: Lines> Player<N> {
 
     pub(super) fn events(&mut self, node: usize, site: usize) -> Answer {
         let range = Period { from: self.began, to: now() + 1 };
-        // An earlier release drops the fields.
-        let fields = if !self.stage.is_mixed && node.is_multiple_of(2) { "&where=total%3E50" } else { "" };
+        let fields = if node.is_multiple_of(2) { "&where=total%3E50" } else { "" };
         let path =
             format!("/events?site={}&kind=sale{fields}&{}", self.stage.sites[site].name, range.query());
         let reply = ask::get(&self.stage.hubs[node], &path);

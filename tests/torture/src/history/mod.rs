@@ -46,7 +46,7 @@ pub struct Args {
     /// After a violation, play up to this many shorter histories to find the steps that matter
     #[arg(long, default_value_t = 8, value_name = "RUNS")]
     shrink: usize,
-    /// A folder with the programs of an earlier release, from which all machines are then updated
+    /// A folder with the programs of the last release, from which all machines are then updated
     #[arg(long, value_name = "DIR")]
     release: Option<PathBuf>,
     /// If the history has a store, it is a locked bucket of MinIO, which a thief destroys before each rebuild

@@ -75,7 +75,7 @@ impl<N: Lines> Player<N> {
                 node.post(&format!("/sites/{}/holds/{hold}/release", name(site)), &json!({}))?;
             }
             Operation::Case { site } => {
-                let has_clips = !stage.is_mixed && self.cases.len().is_multiple_of(2);
+                let has_clips = self.cases.len().is_multiple_of(2);
                 let case = make_case(node, name(site), latest(site)?, stage, has_clips)?;
                 self.cases.push(case);
             }

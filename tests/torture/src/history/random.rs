@@ -85,36 +85,9 @@ impl Operation {
 }
 
 impl What {
-    /// 4acab18f lacks these, or is known to fail at them.
-    fn needs_this_release(self) -> bool {
-        match self {
-            Self::Break { fault, .. } => matches!(
-                fault,
-                Fault::WrongClock { .. }
-                    | Fault::ClocksJump { .. }
-                    | Fault::HungDisk { .. }
-                    | Fault::ReadOnlyDisk { .. }
-                    | Fault::BootWithWrongClock { .. }
-                    | Fault::ThinLine { .. }
-                    | Fault::ChangingLine { .. }
-            ),
-            Self::Do { operation, .. } => matches!(
-                operation,
-                Operation::Admit
-                    | Operation::Dismiss
-                    | Operation::Enrol
-                    | Operation::Alarm { .. }
-                    | Operation::Restart { .. }
-                    | Operation::Approve
-                    | Operation::RollOut { .. }
-                    | Operation::NewDisk { .. }
-                    | Operation::Replace { .. }
-                    | Operation::Rebuild
-                    | Operation::Snapshot(_)
-                    | Operation::Backup
-            ),
-            Self::Plant(_) => false,
-        }
+    /// Whether it leads to a rebuild or a restore. The `dc-hub` of this build does those, so only updated nodes may follow it.
+    fn needs_updated_nodes(self) -> bool {
+        matches!(self, Self::Do { operation: Operation::Rebuild | Operation::Backup, .. })
     }
 }
 
@@ -232,13 +205,12 @@ impl History {
         Self { layout, steps: draft.steps }
     }
 
-    /// All machines begin with an earlier release, and are updated one at a time, in any order, during the first two thirds.
+    /// All machines begin with the last release, and are updated one at a time, in any order, during the first two thirds.
     pub(super) fn with_updates(mut self, seed: u64, seconds: u32) -> Self {
-        self.layout.waits = false;
         let mut machines: Vec<_> = self.layout.machines().collect();
         machines.shuffle(&mut crate::chance(seed));
         let updated_s = seconds * 2 / 3;
-        self.steps.retain(|step| step.at_s > updated_s || !step.what.needs_this_release());
+        self.steps.retain(|step| step.at_s > updated_s || !step.what.needs_updated_nodes());
         for (machine, turn) in machines.iter().zip(1..) {
             let at_s = updated_s * turn / machines.len() as u32;
             self.steps.retain(|step| match step.what {

@@ -78,8 +78,6 @@ impl Lines for Cables {
 
 pub(super) struct Stage<N: Network> {
     pub(super) layout: Layout,
-    /// Some machines begin with an earlier release.
-    pub(super) is_mixed: bool,
     /// They go first, since a daemon can't end while its share hangs.
     disks: Disks,
     rig: Rig<N>,
@@ -143,7 +141,6 @@ impl<N: Lines> Stage<N> {
         rig.daemons().try_for_each(|daemon| disks.add_first(daemon))?;
         let mut stage = Self {
             layout,
-            is_mixed: release.is_some(),
             rig,
             store,
             clocks: BTreeMap::new(),
@@ -177,9 +174,7 @@ impl<N: Lines> Stage<N> {
                     stage.disks.add_fragile(site, &stage.rig.sites[site])?;
                 }
                 What::Do { operation: Operation::Update(machine), .. } => {
-                    stage
-                        .daemon(machine)
-                        .install_earlier(release.context("this history needs --release")?)?;
+                    stage.daemon(machine).install(Some(release.context("this history needs --release")?));
                 }
                 _ => {}
             }

@@ -247,24 +247,6 @@ impl TestStore {
         self.objects(store::INDEX)?.into_iter().map(open).collect()
     }
 
-    /// Counts the index objects that releases up to 0.5.0 can read, and those that they would call damaged.
-    pub fn count_plain_and_compressed(&self) -> anyhow::Result<(usize, usize)> {
-        let keyring = self.keyring()?;
-        let objects = self.objects(store::INDEX)?;
-        let mut plain = 0;
-        for StoredObject { name, .. } in &objects {
-            let content = keyring.open_object(name, &self.read(name)?)?;
-            plain += usize::from(<IndexObject as prost::Message>::decode(content.as_slice()).is_ok());
-        }
-        Ok((plain, objects.len() - plain))
-    }
-
-    /// The format that the marker states.
-    pub fn format(&self) -> anyhow::Result<u64> {
-        let marker: Value = serde_json::from_slice(&self.read(store::MARKER)?)?;
-        marker["format"].as_u64().context("the marker has a format")
-    }
-
     /// Replaces an object behind the hub's back.
     pub fn write(&self, name: &str, bytes: &[u8]) -> anyhow::Result<()> {
         match &self.service {
