@@ -25,6 +25,10 @@ impl Mistakes {
     pub(crate) fn of_file(message: impl Into<String>) -> Self {
         Self { found: vec![Mistake { line: None, message: message.into() }], left_out: 0 }
     }
+
+    pub(crate) fn of_line(line: usize, message: String) -> Self {
+        Self { found: vec![Mistake { line: Some(line), message }], left_out: 0 }
+    }
 }
 
 impl fmt::Display for Mistake {

@@ -39,8 +39,7 @@ pub fn read_upload(bytes: &[u8], asked: &ImportFleet) -> FleetImport {
 
 /// No row of a spreadsheet begins like a section.
 fn is_toml(bytes: &[u8]) -> bool {
-    let has_section = |text: &str| text.lines().any(|line| line.trim_start().starts_with("[["));
-    input::file::decode(bytes).is_ok_and(|text| has_section(&text))
+    input::file::decode_lossy(bytes).lines().any(|line| line.trim_start().starts_with("[["))
 }
 
 fn remarks(all: Vec<Mistake>) -> Vec<ImportRemark> {
@@ -75,6 +74,21 @@ mod tests {
             ImportRemark { line: Some(2), message: "the camera is missing".to_owned() }
         );
         assert!(bad.notes[0].line == Some(1) && bad.notes[0].message.contains("`Colour`"), "{:?}", bad.notes);
+    }
+
+    #[test]
+    fn a_spreadsheet_in_another_encoding_is_a_mistake_until_that_is_named() {
+        let bytes = b"Shop;Camera;URL\r\nPlze\xf2;Door;rtsp://10.7.1.5/\r\n";
+        let refused = read_upload(bytes, &ImportFleet::default());
+        assert_eq!((refused.fleet, refused.mistakes[0].line), (None, Some(2)));
+        let asked = ImportFleet { encoding: Some("windows-1250".to_owned()), ..ImportFleet::default() };
+        assert_eq!(read_upload(bytes, &asked).fleet.unwrap().sites[0].labels["name"], "Plzeň");
+    }
+
+    #[test]
+    fn a_toml_file_in_another_encoding_is_not_taken_for_a_spreadsheet() {
+        let refused = read_upload(b"[[site]]\nname = \"K\xf6ln\"\n", &ImportFleet::default());
+        assert_eq!(refused.mistakes[0].message, "it is not UTF-8 text (line 2); save it as UTF-8");
     }
 
     #[test]

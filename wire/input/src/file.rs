@@ -1,8 +1,11 @@
 //! Files that people hand to a program: each kind has a limit, and text may come from Windows.
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+
+use encoding_rs::{Encoding, UTF_8};
 
 /// The most that a kind of file may hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,8 +26,17 @@ pub enum FileError {
     Io(#[from] io::Error),
     #[error("is larger than {}, the limit for {}: is it the right file?", .0.size(), .0.kind)]
     TooLarge(Limit),
-    #[error("is not UTF-8 text (line {line}); save it as UTF-8")]
-    NotText { line: usize },
+    #[error(transparent)]
+    NotText(#[from] NotText),
+}
+
+/// Reads as the end of a sentence that begins with the file's name.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("is not {encoding} text (line {line}); save it as UTF-8")]
+pub struct NotText {
+    pub encoding: &'static str,
+    /// The first one that can't be read, from 1.
+    pub line: usize,
 }
 
 impl Limit {
@@ -59,33 +71,34 @@ pub(crate) fn read_from(source: impl Read, limit: Limit) -> Result<Vec<u8>, File
 }
 
 pub fn read_text(path: &Path, limit: Limit) -> Result<String, FileError> {
-    decode(&read(path, limit)?)
+    Ok(decode(&read(path, limit)?)?)
 }
 
-/// UTF-8, or the UTF-16 of Notepad and PowerShell. The result has no byte order mark.
-pub fn decode(bytes: &[u8]) -> Result<String, FileError> {
-    let not_text = |good: &[u8]| FileError::NotText { line: good.split(|byte| *byte == b'\n').count() };
-    let text = match utf16_order(bytes) {
-        Some(unit) => {
-            let (pairs, rest) = bytes.as_chunks();
-            let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-            String::from_utf16(&units).ok().filter(|_| rest.is_empty()).ok_or_else(|| not_text(&[]))?
-        }
-        None => str::from_utf8(bytes).map_err(|error| not_text(&bytes[..error.valid_up_to()]))?.to_owned(),
-    };
-    match text.find('\0') {
-        Some(at) => Err(not_text(&text.as_bytes()[..at])),
-        None => Ok(text.trim_start_matches('\u{feff}').to_owned()),
+/// UTF-8, or with a byte order mark the UTF-16 of Notepad and PowerShell.
+pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
+    decode_as(bytes, UTF_8)
+}
+
+/// A byte order mark wins over `encoding`, and is no part of the result.
+///
+/// NUL is refused, because UTF-16 without a mark is valid in most other encodings, with a NUL beside each letter.
+pub fn decode_as(bytes: &[u8], encoding: &'static Encoding) -> Result<String, NotText> {
+    let (text, used, has_errors) = encoding.decode(bytes);
+    let is_wrong = |character| character == '\0' || (has_errors && character == char::REPLACEMENT_CHARACTER);
+    match text.find(is_wrong) {
+        Some(at) => Err(NotText { encoding: used.name(), line: line_after(&text[..at]) }),
+        None => Ok(text.into_owned()),
     }
 }
 
-/// By the byte order mark, or by the zeros in the first two characters.
-pub(crate) fn utf16_order(bytes: &[u8]) -> Option<fn([u8; 2]) -> u16> {
-    match bytes {
-        [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0, ..] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255, ..] => Some(u16::from_be_bytes),
-        _ => None,
-    }
+/// Like [`decode`], with U+FFFD for what can't be read. It serves to look for ASCII.
+pub fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
+    UTF_8.decode(bytes).0
+}
+
+/// Spreadsheets on a Mac may end lines with a carriage return alone.
+fn line_after(text: &str) -> usize {
+    text.replace("\r\n", "\n").split(['\r', '\n']).count()
 }
 
 #[cfg(test)]
@@ -99,16 +112,31 @@ pub(crate) mod tests {
     #[test]
     fn text_from_windows_is_the_same_text() {
         let big_endian = "\u{feff}Süd".encode_utf16().flat_map(u16::to_be_bytes).collect();
-        for bytes in ["Süd".into(), "\u{feff}Süd".into(), utf16("\u{feff}Süd"), utf16("Süd"), big_endian]
-        {
+        for bytes in ["Süd".into(), "\u{feff}Süd".into(), utf16("\u{feff}Süd"), big_endian] {
             assert_eq!(decode(&bytes).unwrap(), "Süd");
         }
     }
 
     #[test]
     fn another_encoding_is_refused_with_its_line() {
-        assert!(matches!(decode(b"a\nS\xfcd"), Err(FileError::NotText { line: 2 })));
-        assert!(matches!(decode(b"\xff\xfe\0\0a\0\0\0"), Err(FileError::NotText { line: 1 })), "UTF-32");
+        for bytes in [&b"a\nb\nS\xfcd\n\xfc"[..], b"a\r\nb\r\nS\xfcd", b"a\rb\rS\x9fd"] {
+            assert_eq!(decode(bytes), Err(NotText { encoding: "UTF-8", line: 3 }));
+        }
+        let utf32 = b"\xff\xfe\0\0a\0\0\0";
+        assert_eq!(decode(utf32), Err(NotText { encoding: "UTF-16LE", line: 1 }));
+    }
+
+    #[test]
+    fn utf16_without_a_mark_is_refused_unless_it_is_named() {
+        let bytes = utf16("Leeds");
+        assert_eq!(decode(&bytes).unwrap_err().to_string(), "is not UTF-8 text (line 1); save it as UTF-8");
+        assert!(decode_as(&bytes, encoding_rs::WINDOWS_1252).is_err());
+        assert_eq!(decode_as(&bytes, encoding_rs::UTF_16LE).unwrap(), "Leeds");
+    }
+
+    #[test]
+    fn a_mark_wins_over_the_named_encoding() {
+        assert_eq!(decode_as("\u{feff}Süd".as_bytes(), encoding_rs::WINDOWS_1252).unwrap(), "Süd");
     }
 
     #[test]

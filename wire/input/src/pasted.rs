@@ -45,7 +45,8 @@ pub fn unwrapped(text: &str) -> String {
     word.trim_end_matches(['.', ',', ';']).to_owned()
 }
 
-/// For free text such as a name: without the byte order mark and the line end of the file that it came from.
+/// For free text such as a name: without the byte order mark and the line end that a script leaves when it takes the
+/// value from a file.
 pub fn line(text: &str) -> &str {
     text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n'])
 }

@@ -57,12 +57,18 @@ struct Section {
 
 impl Pem {
     pub fn read(path: &Path) -> Result<Self, PemError> {
-        Ok(Self::parse(&file::read(path, file::PEM)?))
+        let bytes = file::read(path, file::PEM)?;
+        let pem = Self::parse(&bytes);
+        if pem.sections.is_empty() && pem.der.is_none() {
+            // The encoding may be the reason why nothing is found.
+            file::decode(&bytes).map_err(FileError::from)?;
+        }
+        Ok(pem)
     }
 
     pub fn parse(bytes: &[u8]) -> Self {
         // The text between sections may be in any encoding.
-        let text = file::decode(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned());
+        let text = file::decode_lossy(bytes);
         let sections = sections(&text.replace("\\r", "\r").replace("\\n", "\n"));
         let is_der = sections.is_empty() && bytes.first() == Some(&0x30);
         Self { sections, der: is_der.then(|| bytes.to_vec()) }
@@ -219,6 +225,13 @@ mod tests {
         }
         assert_eq!(Pem::parse(own.der()).certificates().unwrap(), [own.der().clone()]);
         assert_eq!(Pem::parse(&key.serialize_der()).private_key().unwrap().secret_der(), key.serialize_der());
+    }
+
+    #[test]
+    fn a_file_in_utf16_without_a_mark_is_refused_for_its_encoding() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), utf16(&made().0.pem())).unwrap();
+        assert!(matches!(Pem::read(file.path()), Err(PemError::File(FileError::NotText(_)))));
     }
 
     #[test]

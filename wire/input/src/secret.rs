@@ -3,6 +3,8 @@
 use std::io::{BufRead, Read};
 use std::path::Path;
 
+use encoding_rs::{Encoding, UTF_8};
+
 use crate::file::{self, FileError, SECRET};
 use crate::pasted;
 
@@ -15,7 +17,7 @@ pub fn read_password(path: &Path) -> Result<String, FileError> {
 pub fn read_password_line(mut source: impl BufRead) -> Result<String, FileError> {
     let mut bytes = Vec::new();
     source.by_ref().take(SECRET.bytes() + 1).read_until(b'\n', &mut bytes)?;
-    if file::utf16_order(&bytes).is_some() {
+    if Encoding::for_bom(&bytes).is_some_and(|(encoding, _)| encoding != UTF_8) {
         bytes.extend(file::read_from(source, SECRET)?);
     }
     let text = file::decode(&file::read_from(bytes.as_slice(), SECRET)?)?;
@@ -66,13 +68,23 @@ mod tests {
 
     #[test]
     fn a_password_is_the_same_from_every_editor_and_shell() {
-        let texts =
-            ["{}", "{}\n", "{}\r\n", "{}\r\n\r\n", "\u{feff}{}\r\n"].map(|form| form.replace("{}", PASSWORD));
-        for bytes in texts.iter().flat_map(|text| [text.clone().into_bytes(), utf16(text)]) {
+        let texts = ["", "\n", "\r\n", "\r\n\r\n"].map(|end| format!("{PASSWORD}{end}"));
+        let encoded = |text: String| {
+            let marked = format!("\u{feff}{text}");
+            [utf16(&marked), marked.into_bytes(), text.into_bytes()]
+        };
+        for bytes in texts.into_iter().flat_map(encoded) {
             assert_eq!(saved(&bytes, read_password).unwrap(), PASSWORD);
             assert_eq!(read_password_line(bytes.as_slice()).unwrap(), PASSWORD);
         }
         assert!(doubts(PASSWORD).is_empty());
+    }
+
+    #[test]
+    fn a_password_in_utf16_without_a_mark_is_refused() {
+        let bytes = utf16("secret\r\n");
+        assert!(matches!(saved(&bytes, read_password), Err(FileError::NotText(_))));
+        assert!(matches!(read_password_line(bytes.as_slice()), Err(FileError::NotText(_))));
     }
 
     #[test]

@@ -19,7 +19,7 @@ const NAMED_MAX: usize = 3;
 
 #[derive(Clone, Debug, Default)]
 pub struct ImportOptions {
-    /// Such as `windows-1252`. Without it, what isn't UTF-8 or UTF-16 is guessed.
+    /// Such as `windows-1252`. Without it, a file must be UTF-8 or have a byte order mark.
     pub encoding: Option<String>,
     pub columns: ColumnChoices,
     /// As the TOML file shall name it. Without it, passwords in cells are refused.
@@ -69,8 +69,7 @@ pub(crate) fn read(
     findings: &mut Findings,
 ) -> Result<Sheet, Mistakes> {
     model::check_size(bytes)?;
-    let Noted { value: text, notes } = text::decode(bytes, encoding)?;
-    notes.into_iter().for_each(|note| findings.note_of_file(note));
+    let text = text::decode(bytes, encoding)?;
     let (grid, Header { row: header, titles }) = Grid::of_cameras(&text)?;
     // A list that was made for printing repeats its header.
     let below = || grid.rows().filter(|row| row.line > header.line && row.cells != header.cells);

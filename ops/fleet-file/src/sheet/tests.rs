@@ -1,3 +1,4 @@
+mod encodings;
 mod other_purposes;
 mod usual;
 
@@ -114,15 +115,12 @@ fn a_wrong_file_is_refused_with_the_cause() {
 #[test]
 fn what_is_guessed_or_left_out_is_said() {
     let text = "site,camera,name,url,Region,tags\na,b,Касса у входа,rtsp://h/,north,size=s\n,c,,rtsp://h/\n";
-    let bytes = encoding_rs::WINDOWS_1251.encode(text).0;
-    let notes = read(&bytes).unwrap().notes.join("\n");
-    for said in
-        ["guessed to be windows-1251", "aren't read: `Region`", "line 3: the site is empty", "a host name"]
-    {
+    let notes = read(text).unwrap().notes.join("\n");
+    for said in ["aren't read: `Region`", "line 3: the site is empty", "a host name"] {
         assert!(notes.contains(said), "{notes}");
     }
     let columns = ColumnChoices { labels: vec!["region".to_owned()], ignored: Vec::new() };
-    let stated = import(&bytes, &ImportOptions { encoding: Some("cp1251".to_owned()), columns, ..options() });
+    let stated = import(text.as_bytes(), &ImportOptions { columns, ..options() });
     let Noted { value, notes } = stated.unwrap();
     let site = &value.file.fleet.sites[0];
     assert_eq!((notes.len(), site.cameras[0].name.as_deref()), (2, Some("Касса у входа")));
@@ -201,13 +199,15 @@ fn variations_give_the_same_fleet_or_name_the_cause() {
         let spoilt_row = (seed % 4 == 0).then(|| rng.random_range(1..6));
         let bytes = vary(&mut rng, spoilt_row);
         let shown = format!("seed {seed}:\n{}", String::from_utf8_lossy(&bytes));
+        let encoding = str::from_utf8(&bytes).is_err().then_some("windows-1252");
+        let read = import(&bytes, &ImportOptions { encoding: encoding.map(str::to_owned), ..options() });
         if spoilt_row.is_none() {
-            assert_eq!(read(&bytes).map(|read| read.value).as_ref(), Ok(&expected), "{shown}");
+            assert_eq!(read.map(|read| read.value).as_ref(), Ok(&expected), "{shown}");
             continue;
         }
-        let text = super::text::decode(&bytes, None).unwrap().value;
+        let text = super::text::decode(&bytes, encoding).unwrap();
         let line = text.lines().position(|line| line.contains("fast")).map(|index| index + 1);
-        let found = read(&bytes).unwrap_err().found;
+        let found = read.unwrap_err().found;
         let is_named = found[0].line == line && found[0].message.contains("must be a number");
         assert!(found.len() == 1 && is_named, "{found:?}, {shown}");
     }

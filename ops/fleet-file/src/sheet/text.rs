@@ -1,8 +1,7 @@
 //! From a file's bytes to its text.
 
-use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::Encoding;
-use input::Noted;
+use encoding_rs::{Encoding, UTF_8};
+use input::file::NotText;
 use wire::text::excerpt;
 
 use crate::mistakes::Mistakes;
@@ -10,37 +9,19 @@ use crate::mistakes::Mistakes;
 /// The beginnings of .xlsx and .ods, of .xls, and of their forms as XML.
 const WORKBOOKS: &[&[u8]] = &[b"PK\x03\x04", b"\xd0\xcf\x11\xe0", b"<?xml"];
 
-/// Lines end with `\n`. A byte order mark wins over `encoding`.
-pub(super) fn decode(bytes: &[u8], encoding: Option<&str>) -> Result<Noted<String>, Mistakes> {
+/// Lines end with `\n`. A byte order mark wins over `encoding`, which is UTF-8 by default.
+///
+/// Nothing is guessed: a few accents fit several encodings, and names become permanent ids.
+pub(super) fn decode(bytes: &[u8], encoding: Option<&str>) -> Result<String, Mistakes> {
     if WORKBOOKS.iter().any(|start| bytes.starts_with(start)) {
         return Err(Mistakes::of_file(
             "it is a workbook (.xlsx, .xls or .ods), not CSV: open it, choose Save As, and then CSV UTF-8",
         ));
     }
-    let mut notes = Vec::new();
-    let text = match encoding {
-        Some(label) => decode_as(bytes, named(label)?)?,
-        None => match input::file::decode(bytes) {
-            Ok(text) => text,
-            Err(error) if Encoding::for_bom(bytes).is_some() || bytes.contains(&0) => {
-                return Err(Mistakes::of_file(format!("it {error}")));
-            }
-            Err(_) => {
-                let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-                detector.feed(bytes, true);
-                let guess = detector.guess(None, Utf8Detection::Deny);
-                notes.push(format!(
-                    "the file isn't UTF-8, and its encoding is guessed to be {}: check names with accents, \
-                     and give --encoding if they are wrong",
-                    guess.name()
-                ));
-                decode_as(bytes, guess)?
-            }
-        },
-    };
+    let encoding = encoding.map_or(Ok(UTF_8), named)?;
+    let text = input::file::decode_as(bytes, encoding).map_err(refusal)?;
     // Programs of DOS end a file with Ctrl-Z.
-    let value = text.trim_end_matches('\u{1a}').replace("\r\n", "\n").replace('\r', "\n");
-    Ok(Noted { value, notes })
+    Ok(text.trim_end_matches('\u{1a}').replace("\r\n", "\n").replace('\r', "\n"))
 }
 
 fn named(label: &str) -> Result<&'static Encoding, Mistakes> {
@@ -50,12 +31,10 @@ fn named(label: &str) -> Result<&'static Encoding, Mistakes> {
     })
 }
 
-fn decode_as(bytes: &[u8], encoding: &'static Encoding) -> Result<String, Mistakes> {
-    match encoding.decode(bytes) {
-        (text, _, false) => Ok(text.into_owned()),
-        (_, used, true) => Err(Mistakes::of_file(format!(
-            "it is not {} text: give its --encoding, or save it as CSV UTF-8",
-            used.name()
-        ))),
-    }
+fn refusal(NotText { encoding, line }: NotText) -> Mistakes {
+    let message = format!(
+        "this is not {encoding} text: save the file as CSV UTF-8, or give its --encoding, such as windows-1252 \
+         (Western Europe), windows-1250 (Central Europe), macintosh or utf-16le"
+    );
+    Mistakes::of_line(line, message)
 }

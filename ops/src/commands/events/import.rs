@@ -27,7 +27,7 @@ pub(super) struct ImportArgs {
     /// Read a column as date, time, am-pm, zone, kind, text or field, or ignore it: 'Event Type=kind'; can be repeated
     #[arg(long = "column", requires = "import", value_name = "HEADER=MEANING")]
     columns: Vec<ColumnChoice>,
-    /// The file's encoding, such as windows-1252 [default: guessed]
+    /// The file's encoding, such as windows-1252 [default: UTF-8, or UTF-16 with a byte order mark]
     #[arg(long, requires = "import")]
     encoding: Option<String>,
     /// What stands before a fraction, if the file leaves that open

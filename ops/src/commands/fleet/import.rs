@@ -26,7 +26,7 @@ pub struct ImportArgs {
     /// Don't read this column; can be repeated
     #[arg(long, value_name = "COLUMN")]
     ignore: Vec<String>,
-    /// The file's encoding, such as windows-1250 [default: UTF-8 or UTF-16, or else a guess]
+    /// The file's encoding, such as windows-1250 [default: UTF-8, or UTF-16 with a byte order mark]
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
     #[command(flatten)]

@@ -31,7 +31,7 @@ pub struct PostedEvent {
 
 /// A kind as people type it: `Door Open` is `door_open`.
 pub fn read_kind(typed: &str) -> Result<String, String> {
-    let words: Vec<_> = typed.trim_start_matches('\u{feff}').split_whitespace().collect();
+    let words: Vec<_> = input::pasted::line(typed).split_whitespace().collect();
     let kind = words.join("_").to_ascii_lowercase();
     match check_kind(&kind) {
         Ok(()) => Ok(kind),

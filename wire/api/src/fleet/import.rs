@@ -12,7 +12,7 @@ pub const FILE_BYTES_MAX: usize = 32 << 20;
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct ImportFleet {
-    /// Such as `windows-1250`. By default UTF-8 or UTF-16, or else a guess.
+    /// Such as `windows-1250`. By default UTF-8, or UTF-16 with a byte order mark.
     pub encoding: Option<String>,
     /// The headers of the columns that become labels of the sites, separated by commas.
     pub label: Option<String>,

@@ -52,9 +52,8 @@ pub struct Journal {
 
 /// Fails with all mistakes, so that a journal is taken whole or not at all.
 pub fn read_journal(bytes: &[u8], options: &JournalOptions) -> Result<Noted<Journal>, Mistakes> {
-    let Noted { value: text, notes } = super::text::decode(bytes, options.encoding.as_deref())?;
+    let text = super::text::decode(bytes, options.encoding.as_deref())?;
     let mut findings = Findings::default();
-    notes.into_iter().for_each(|note| findings.note_of_file(note));
     let needed = "`time` or `date`, and one more; --column 'HEADER=time' gives another column that meaning";
     let (grid, Header { row: header, titles }) =
         Grid::open(&text, |cells| columns::rate_header(cells, &options.columns), needed)?;

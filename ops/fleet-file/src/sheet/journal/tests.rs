@@ -25,6 +25,17 @@ fn a_journal_reads_the_same_however_a_spreadsheet_has_saved_it() {
 }
 
 #[test]
+fn a_journal_in_another_encoding_is_refused_until_that_is_named() {
+    let bytes = b"time;cashier\r\n2026-11-22 09:00;Jana\r\n2026-11-22 09:05;Dvo\xf8\xe1k\r\n";
+    let refused = read_journal(bytes, &JournalOptions::default()).err().unwrap().to_string();
+    let ways_out = "line 3: this is not UTF-8 text: save the file as CSV UTF-8, or give its --encoding";
+    assert!(refused.starts_with(ways_out), "{refused}");
+    let options = JournalOptions { encoding: Some("windows-1250".to_owned()), ..JournalOptions::default() };
+    let entries = read_journal(bytes, &options).unwrap().value.entries;
+    assert_eq!(entries[1].event.details.words(), "cashier Dvořák");
+}
+
+#[test]
 fn what_could_be_read_in_two_ways_is_refused_until_an_option_decides() {
     let text = "time;total\n03/04/2026 14:05;1.200\n";
     let mut options = JournalOptions::default();
