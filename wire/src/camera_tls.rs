@@ -58,10 +58,8 @@ impl FromStr for Fingerprint {
     fn from_str(text: &str) -> Result<Self, InvalidFingerprint> {
         let text = input::pasted::trim(text).to_ascii_lowercase();
         let text = text.rsplit('=').next().unwrap_or_default().trim_start_matches("sha256:");
-        let digits = text.chars().filter(|digit| !digit.is_whitespace() && !":-".contains(*digit));
-        let digits: Option<Vec<u32>> = digits.map(|digit| digit.to_digit(16)).collect();
-        let digits = digits.filter(|digits| digits.len() == 64).ok_or(InvalidFingerprint)?;
-        Ok(Self(std::array::from_fn(|at| (digits[2 * at] << 4 | digits[2 * at + 1]) as u8)))
+        let digits = text.replace(|digit: char| digit.is_whitespace() || ":-".contains(digit), "");
+        hex::FromHex::from_hex(digits).map(Self).map_err(|_| InvalidFingerprint)
     }
 }
 

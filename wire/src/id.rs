@@ -176,7 +176,7 @@ macro_rules! random_id {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+                f.write_str(&hex::encode(self.0))
             }
         }
 
@@ -189,16 +189,7 @@ macro_rules! random_id {
         impl FromStr for $name {
             type Err = NameError;
             fn from_str(text: &str) -> Result<Self, NameError> {
-                let refused = || NameError::NotHex(excerpt(text));
-                if text.len() != 32 || !text.is_ascii() {
-                    return Err(refused());
-                }
-                let mut id = [0; 16];
-                for (byte, digits) in id.iter_mut().zip(text.as_bytes().chunks(2)) {
-                    let digits = std::str::from_utf8(digits).map_err(|_| refused())?;
-                    *byte = u8::from_str_radix(digits, 16).map_err(|_| refused())?;
-                }
-                Ok(Self(id))
+                hex::FromHex::from_hex(text).map(Self).map_err(|_| NameError::NotHex(excerpt(text)))
             }
         }
 

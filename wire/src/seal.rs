@@ -54,7 +54,7 @@ impl SealingKey {
 
     /// 64 hex digits.
     pub fn to_text(&self) -> String {
-        self.to_bytes().iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(self.to_bytes())
     }
 
     pub fn from_text(text: &str) -> Result<Self, SealError> {

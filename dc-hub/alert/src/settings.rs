@@ -1,7 +1,6 @@
 //! What `hub.toml` says about alerts, the ping and the report.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::time::Duration;
 
 use api::status::{ProblemKind, Severity};
@@ -125,8 +124,5 @@ pub(crate) fn chooses_site(
 
 fn short_hash(value: &Value, bytes: usize) -> String {
     let hash = digest(&SHA256, value.to_string().as_bytes());
-    hash.as_ref().iter().take(bytes).fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    hex::encode(&hash.as_ref()[..bytes])
 }

@@ -1,5 +1,7 @@
 //! Aligned columns for terminals.
 
+use console::measure_text_width;
+
 use crate::client::clean;
 
 /// The colour of a cell.
@@ -95,7 +97,7 @@ impl Table {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
         let width = |column: usize| {
             let cells = self.rows.iter().filter_map(|row| row.get(column));
-            cells.map(|cell| cell.text.chars().count()).max().unwrap_or(0)
+            cells.map(|cell| measure_text_width(&cell.text)).max().unwrap_or(0)
         };
         let widths: Vec<usize> = (0..columns).map(width).collect();
         self.rows.iter().map(|row| line(self.indent, row, &widths, colours)).collect()
@@ -106,7 +108,7 @@ fn line(indent: &str, row: &[Cell], widths: &[usize], colours: bool) -> String {
     let mut line = indent.to_owned();
     let last = row.iter().rposition(|cell| !cell.text.is_empty()).map_or(0, |last| last + 1);
     for (index, (cell, width)) in row.iter().zip(widths).take(last).enumerate() {
-        let padding = " ".repeat(width.saturating_sub(cell.text.chars().count()));
+        let padding = " ".repeat(width.saturating_sub(measure_text_width(&cell.text)));
         let text = cell.tone.paint(&cell.text, colours);
         let (before, after) = if cell.right { (padding.as_str(), "") } else { ("", padding.as_str()) };
         // No trailing spaces.
@@ -121,6 +123,15 @@ fn line(indent: &str, row: &[Cell], widths: &[usize], colours: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_wide_character_takes_two_columns_and_a_combining_accent_none() {
+        let mut table = Table::new("");
+        for name in ["東京", "Ko\u{308}ln", "Leeds"] {
+            table.row([cell(name), cell("ok")]);
+        }
+        assert_eq!(table.render(false), "東京   ok\nKo\u{308}ln   ok\nLeeds  ok\n");
+    }
 
     #[test]
     fn columns_line_up() {

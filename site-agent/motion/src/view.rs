@@ -116,7 +116,7 @@ fn spread(edges: &[f32]) -> f32 {
 
 impl From<View> for String {
     fn from(view: View) -> Self {
-        view.0.iter().map(|grey| format!("{:02x}", grey.round() as u8)).collect()
+        hex::encode(view.0.iter().map(|grey| grey.round() as u8).collect::<Vec<_>>())
     }
 }
 
@@ -124,9 +124,8 @@ impl TryFrom<String> for View {
     type Error = &'static str;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        let digits: Option<Vec<u32>> = text.chars().map(|digit| digit.to_digit(16)).collect();
-        let digits = digits.filter(|digits| digits.len() == 2 * WIDTH * HEIGHT);
-        let digits = digits.ok_or("a view is 1,152 hex digits")?;
-        Ok(Self(digits.as_chunks::<2>().0.iter().map(|pair| (pair[0] * 16 + pair[1]) as f32).collect()))
+        let mut greys = [0; WIDTH * HEIGHT];
+        hex::decode_to_slice(text, &mut greys).map_err(|_| "a view is 1,152 hex digits")?;
+        Ok(Self(greys.into_iter().map(f32::from).collect()))
     }
 }

@@ -66,7 +66,7 @@ struct Inner {
 impl LogName {
     fn new(daemon: &str) -> Self {
         let drawn = wire::clock::random_id();
-        let suffix: String = drawn.iter().take(4).map(|byte| format!("{byte:02x}")).collect();
+        let suffix = hex::encode(&drawn[..4]);
         Self(format!("{daemon}.{suffix}"))
     }
 

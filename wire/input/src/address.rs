@@ -5,13 +5,18 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use ipnet::IpNet;
+use ipnet::{IpNet, Ipv6Net};
 
 use crate::pasted::plain;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("isn't an address range; write, for example, \"192.168.1.0/24\"")]
 pub struct NotARange;
+
+/// The /64 of an address. One machine can use all of it, and changes its address within it by itself.
+pub fn machine_network(address: Ipv6Addr) -> Ipv6Net {
+    Ipv6Net::new_assert(address, 64).trunc()
+}
 
 /// Four decimal numbers, which may have leading zeros.
 pub(crate) fn ipv4(text: &str) -> Option<Ipv4Addr> {

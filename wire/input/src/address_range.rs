@@ -4,14 +4,13 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
+use ipnet::IpNet;
+
 use crate::address;
 
 /// A network such as `192.168.1.0/24`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AddressRange {
-    first: IpAddr,
-    prefix: u8,
-}
+pub struct AddressRange(IpNet);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RangeError {
@@ -27,18 +26,22 @@ pub const SPECIAL: [AddressRange; 5] = [
     v4([127, 0, 0, 0], 8),
     v4([0, 0, 0, 0], 8), // connects to this machine
     v4([169, 254, 0, 0], 16),
-    AddressRange { first: IpAddr::V6(Ipv6Addr::LOCALHOST), prefix: 128 },
-    AddressRange { first: IpAddr::V6(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0)), prefix: 10 },
+    v6(Ipv6Addr::LOCALHOST, 128),
+    v6(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0), 10),
 ];
 
 const fn v4([a, b, c, d]: [u8; 4], prefix: u8) -> AddressRange {
-    AddressRange { first: IpAddr::V4(Ipv4Addr::new(a, b, c, d)), prefix }
+    AddressRange(IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(a, b, c, d)), prefix))
+}
+
+const fn v6(first: Ipv6Addr, prefix: u8) -> AddressRange {
+    AddressRange(IpNet::new_assert(IpAddr::V6(first), prefix))
 }
 
 impl AddressRange {
     /// The range with only this address.
     pub fn single(address: IpAddr) -> Self {
-        Self { first: address, prefix: if address.is_ipv4() { 32 } else { 128 } }
+        Self(address.into())
     }
 
     /// The range to propose for a camera: its /24 in a private network, or else only its address. None for [`SPECIAL`] ones.
@@ -47,8 +50,7 @@ impl AddressRange {
             address if SPECIAL.iter().any(|special| special.contains(address)) => None,
             address if address.is_unspecified() || address.is_multicast() => None,
             IpAddr::V4(address) if address.is_private() => {
-                let [a, b, c, _] = address.octets();
-                Some(v4([a, b, c, 0], 24))
+                Some(Self(IpNet::new_assert(address.into(), 24).trunc()))
             }
             address => Some(Self::single(address)),
         }
@@ -56,50 +58,34 @@ impl AddressRange {
 
     /// The prefix length.
     pub fn prefix(&self) -> u8 {
-        self.prefix
+        self.0.prefix_len()
     }
 
     pub fn is_ipv4(&self) -> bool {
-        self.first.is_ipv4()
+        self.0.addr().is_ipv4()
     }
 
     pub fn contains(&self, address: IpAddr) -> bool {
-        self.offset(address).is_some()
+        self.0.contains(&address)
     }
 
     /// Translates an address to the one at the same offset in `other`, a range of equal size. `None` if it isn't in this
     /// range.
     pub fn map(&self, address: IpAddr, other: &Self) -> Option<IpAddr> {
-        self.offset(address).map(|offset| of_bits(bits(other.first) | offset, address.is_ipv4()))
+        let mapped = match (address, self.0, other.0) {
+            (IpAddr::V4(address), IpNet::V4(from), IpNet::V4(to)) => {
+                (to.network() | (address & from.hostmask())).into()
+            }
+            (IpAddr::V6(address), IpNet::V6(from), IpNet::V6(to)) => {
+                (to.network() | (address & from.hostmask())).into()
+            }
+            _ => return None,
+        };
+        self.contains(address).then_some(mapped)
     }
 
     pub fn covers(&self, other: &Self) -> bool {
-        self.prefix <= other.prefix && self.contains(other.first)
-    }
-
-    fn offset(&self, address: IpAddr) -> Option<u128> {
-        let offset = bits(address) & self.host_mask();
-        let same = address.is_ipv4() == self.is_ipv4() && bits(address) - offset == bits(self.first);
-        same.then_some(offset)
-    }
-
-    fn host_mask(&self) -> u128 {
-        let host_bits = u32::from(if self.is_ipv4() { 32 } else { 128 } - self.prefix);
-        1_u128.checked_shl(host_bits).map_or(u128::MAX, |beyond| beyond - 1)
-    }
-}
-
-fn bits(address: IpAddr) -> u128 {
-    match address {
-        IpAddr::V4(address) => u32::from(address).into(),
-        IpAddr::V6(address) => address.into(),
-    }
-}
-
-fn of_bits(bits: u128, v4: bool) -> IpAddr {
-    match u32::try_from(bits) {
-        Ok(bits) if v4 => Ipv4Addr::from(bits).into(),
-        _ => Ipv6Addr::from(bits).into(),
+        self.0.contains(&other.0)
     }
 }
 
@@ -108,20 +94,22 @@ impl FromStr for AddressRange {
 
     fn from_str(text: &str) -> Result<Self, RangeError> {
         let read = address::range(text).map_err(|_| RangeError::NotARange)?;
-        let (first, prefix) = (read.addr(), read.prefix_len());
+        let ends_with_zero = match read.addr() {
+            IpAddr::V4(address) => address.octets().ends_with(&[0]),
+            IpAddr::V6(address) => address.octets().ends_with(&[0]),
+        };
         // On its own, such an address rather means a network of unknown size.
-        if address::ip(text).is_some() && bits(first).is_multiple_of(256) {
+        if ends_with_zero && address::ip(text).is_some() {
             return Err(RangeError::NotARange);
         }
-        let range = Self { first, prefix };
-        let begins = of_bits(bits(first) & !range.host_mask(), first.is_ipv4());
-        if begins == first { Ok(range) } else { Err(RangeError::HostBitsSet(Self { first: begins, prefix })) }
+        let network = read.trunc();
+        if network == read { Ok(Self(network)) } else { Err(RangeError::HostBitsSet(Self(network))) }
     }
 }
 
 impl fmt::Display for AddressRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.first, self.prefix)
+        write!(f, "{}", self.0)
     }
 }
 

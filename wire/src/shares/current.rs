@@ -1,6 +1,6 @@
 //! Whose share the running task uses. Code far below a request's handler needs no argument for it.
 
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// No account or token can have this name.
@@ -29,9 +29,7 @@ pub fn for_same_caller<F: Future>(work: F) -> impl Future<Output = F::Output> {
 pub fn caller_at(address: IpAddr) -> Arc<str> {
     match address.to_canonical() {
         IpAddr::V4(address) => format!("address {address}").into(),
-        IpAddr::V6(address) => {
-            format!("network {}/64", Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)).into()
-        }
+        IpAddr::V6(address) => format!("network {}", input::address::machine_network(address)).into(),
     }
 }
 

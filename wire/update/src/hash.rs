@@ -9,7 +9,7 @@ pub fn sha256(mut package: impl Read) -> io::Result<String> {
     let (mut hash, mut buffer) = (Context::new(&SHA256), vec![0; 64 << 10]);
     loop {
         match package.read(&mut buffer) {
-            Ok(0) => return Ok(hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect()),
+            Ok(0) => return Ok(hex::encode(hash.finish())),
             Ok(length) => hash.update(&buffer[..length]),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => return Err(error),

@@ -121,7 +121,7 @@ fn video_format(codec: VideoCodec, sets: &[u8]) -> Option<Format> {
     };
     let (payload_type, name, parameters) = match codec {
         VideoCodec::H264 => {
-            let (profile, sps, pps) = (hex(of_type(7).next()?.get(1..4)?), listed(7)?, listed(8)?);
+            let (profile, sps, pps) = (hex::encode(of_type(7).next()?.get(1..4)?), listed(7)?, listed(8)?);
             let parameters =
                 format!("packetization-mode=1;profile-level-id={profile};sprop-parameter-sets={sps},{pps}");
             (DYNAMIC_VIDEO_PAYLOAD_TYPE, "H264", Some(parameters))
@@ -154,7 +154,8 @@ fn audio_format(track: &AudioTrack) -> Option<Format> {
         AudioCodec::Alaw => (g711(8), "PCMA", None),
         AudioCodec::Opus => (DYNAMIC_AUDIO_PAYLOAD_TYPE, "opus", Some("sprop-stereo=1".to_owned())),
         AudioCodec::Aac { sample_entry, .. } => {
-            let config = hex(media::read::aac_config(sample_entry).filter(|config| !config.is_empty())?);
+            let config =
+                hex::encode(media::read::aac_config(sample_entry).filter(|config| !config.is_empty())?);
             let parameters = format!(
                 "streamtype=5;profile-level-id=1;mode=AAC-hbr;sizelength=13;indexlength=3;indexdeltalength=3;config={config}"
             );
@@ -166,8 +167,4 @@ fn audio_format(track: &AudioTrack) -> Option<Format> {
         _ => format!("{name}/{clock_rate}"),
     };
     Some(Format { payload_type, clock_rate, encoding, parameters })
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -115,7 +115,7 @@ impl Cells {
 
 impl From<Cells> for String {
     fn from(cells: Cells) -> Self {
-        cells.0.iter().map(|row| format!("{row:04x}")).collect()
+        hex::encode(cells.0.map(u16::to_be_bytes).as_flattened())
     }
 }
 
@@ -123,15 +123,9 @@ impl TryFrom<String> for Cells {
     type Error = &'static str;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        let mut cells = Self::default();
-        if text.len() != 4 * GRID_ROWS {
-            return Err("cells are 36 hex digits");
-        }
-        for (place, digit) in text.chars().enumerate() {
-            let digit = digit.to_digit(16).ok_or("cells are 36 hex digits")?;
-            cells.0[place / 4] = cells.0[place / 4] << 4 | digit as u16;
-        }
-        Ok(cells)
+        let mut rows = [[0; 2]; GRID_ROWS];
+        hex::decode_to_slice(text, rows.as_flattened_mut()).map_err(|_| "cells are 36 hex digits")?;
+        Ok(Self(rows.map(u16::from_be_bytes)))
     }
 }
 

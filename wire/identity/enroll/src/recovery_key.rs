@@ -40,21 +40,15 @@ impl RecoveryKey {
         let word = input::pasted::unwrapped(&lines.collect::<Vec<_>>().join(" "));
         let word = word.to_ascii_lowercase().replace('-', "");
         let after_prefix = word.strip_prefix(&PREFIX.replace('-', ""));
-        let digit = |character: char| match character {
-            'o' => Some(0),
-            'i' | 'l' => Some(1),
-            _ => character.to_digit(16).map(|digit| digit as u8),
+        let digits = after_prefix.unwrap_or(&word).replace('o', "0").replace(['i', 'l'], "1");
+        let bytes = match hex::decode(&digits) {
+            Ok(bytes) if digits.len() == DIGITS => bytes,
+            _ if after_prefix.is_none() => return Err(RecoveryKeyError::NotAKey),
+            _ if digits.bytes().all(|digit| digit.is_ascii_hexdigit()) => {
+                return Err(RecoveryKeyError::Length(digits.len()));
+            }
+            _ => return Err(RecoveryKeyError::Checksum),
         };
-        let digits = match (
-            after_prefix.unwrap_or(&word).chars().map(digit).collect::<Option<Vec<_>>>(),
-            after_prefix,
-        ) {
-            (Some(digits), _) if digits.len() == DIGITS => digits,
-            (Some(digits), Some(_)) => return Err(RecoveryKeyError::Length(digits.len())),
-            (None, Some(_)) => return Err(RecoveryKeyError::Checksum),
-            (_, None) => return Err(RecoveryKeyError::NotAKey),
-        };
-        let bytes: Vec<u8> = digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect();
         let (secret, checksum) = bytes.split_first_chunk().ok_or(RecoveryKeyError::NotAKey)?;
         Some(Self(*secret)).filter(|key| key.checksum() == checksum).ok_or(RecoveryKeyError::Checksum)
     }
@@ -85,7 +79,7 @@ impl RecoveryKey {
     /// The secret itself, as text.
     pub fn reveal(&self) -> String {
         let bytes = [&self.0[..], &self.checksum()].concat();
-        let groups: Vec<_> = bytes.chunks(2).map(|pair| format!("{:02x}{:02x}", pair[0], pair[1])).collect();
+        let groups: Vec<_> = bytes.chunks(2).map(hex::encode).collect();
         format!("{PREFIX}{}", groups.join("-"))
     }
 

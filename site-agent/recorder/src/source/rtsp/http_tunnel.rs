@@ -41,7 +41,7 @@ impl HttpTunnel {
         login: Option<&Login>,
     ) -> Result<Box<dyn ByteStream>, RtspError> {
         // Darwin Streaming Server needs this length.
-        self.cookie = wire::clock::random_id()[..11].iter().map(|byte| format!("{byte:02x}")).collect();
+        self.cookie = hex::encode(&wire::clock::random_id()[..11]);
         self.post = None;
         route.transcript.note("asking for RTSP over HTTP");
         let mut may_log_in = true;

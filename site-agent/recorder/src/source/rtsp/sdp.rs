@@ -80,8 +80,7 @@ impl Media {
     /// `None` if it is missing, empty or no hexadecimal text.
     pub(super) fn config(&self) -> Option<Vec<u8>> {
         let text = self.parameter("config")?.trim_matches('"');
-        let byte = |at: usize| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
-        (0..text.len()).step_by(2).map(byte).collect::<Option<Vec<u8>>>().filter(|bytes| !bytes.is_empty())
+        hex::decode(text).ok().filter(|bytes| !bytes.is_empty())
     }
 
     fn parse(lines: &[&str], session: &[&str]) -> Self {

@@ -70,8 +70,7 @@ impl Transcript {
     }
 
     pub(super) fn packet(&self, track: &str, bytes: &[u8]) {
-        let hex = |word: &[u8]| word.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-        let head: Vec<_> = bytes[..bytes.len().min(PACKET_HEAD_BYTES)].chunks(4).map(hex).collect();
+        let head: Vec<_> = bytes[..bytes.len().min(PACKET_HEAD_BYTES)].chunks(4).map(hex::encode).collect();
         self.0.lock().add('<', &format!("{track}, {} bytes: {}", bytes.len(), head.join(" ")));
     }
 }
