@@ -1,6 +1,6 @@
 //! The protocol between sites and the hub: ids and time, ledger entries and their hash chain, messages and
 //! framing, replication sessions as pure state machines, and QUIC with mutual TLS. It doesn't know about
-//! disks, cameras or databases.
+//! archives, cameras or databases.
 //!
 //! Start at [`proto`] for the messages, [`session`] for their order, [`chain`] for what is hashed.
 
@@ -12,6 +12,7 @@ pub mod commit;
 pub mod congestion;
 pub mod dial;
 pub mod discover;
+pub mod durable;
 pub mod entry;
 pub mod expiry;
 pub mod footage_key;

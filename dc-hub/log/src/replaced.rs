@@ -1,6 +1,6 @@
 //! The log that a restore replaces: its last state, and where its files go.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -65,7 +65,7 @@ impl ReplacedLog {
         // Until that one has moved, no new log is made among the rest.
         names.sort_by_key(|name| name == "CURRENT");
         names.iter().try_for_each(|name| fs::rename(self.dir.join(name), aside.join(name)))?;
-        [&aside, &self.dir].into_iter().try_for_each(|dir| File::open(dir)?.sync_all())
+        [&aside, &self.dir].into_iter().try_for_each(|dir| wire::durable::sync_folder(dir))
     }
 
     /// Where its files are after the restore.

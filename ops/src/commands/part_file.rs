@@ -53,11 +53,8 @@ impl PartFile {
         refuse_what_exists(&self.target, self.force)?;
         fs::rename(&self.path, &self.target).with_context(|| format!("make {}", self.target.display()))?;
         self.done = true;
-        let folder = self.target.parent().filter(|folder| !folder.as_os_str().is_empty());
-        let folder = folder.unwrap_or(Path::new("."));
-        File::open(folder)
-            .and_then(|folder| folder.sync_all())
-            .with_context(|| format!("sync {}", folder.display()))
+        wire::durable::sync_folder_of(&self.target)
+            .with_context(|| format!("sync the folder of {}", self.target.display()))
     }
 
     /// Keeps the incomplete file as `FILE.part`.

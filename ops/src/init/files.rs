@@ -6,6 +6,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use wire::durable;
 
 pub(super) struct File {
     name: String,
@@ -42,18 +43,15 @@ pub(super) fn folder(folder: &Path, mode: u32, files: &[File]) -> Result<()> {
     // Fails if the folder was created in the meantime and is not empty.
     fs::rename(aside.path(), folder).with_context(verb)?;
     let _moved = aside.keep();
-    fs::File::open(parent).and_then(|parent| parent.sync_all()).with_context(verb)
+    durable::sync_folder_of(folder).with_context(verb)
 }
 
 /// Writes `files` into a folder that exists, in place of those of the same names.
 pub(super) fn replace(folder: &Path, files: &[File]) -> Result<()> {
     let verb = || format!("write into {}", folder.display());
     for file in files {
-        let mut new = tempfile::Builder::new().prefix(".new-").tempfile_in(folder).with_context(verb)?;
-        new.write_all(file.text.as_bytes()).with_context(verb)?;
-        new.as_file().set_permissions(Permissions::from_mode(file.mode)).with_context(verb)?;
-        new.as_file().sync_all().with_context(verb)?;
-        new.persist(folder.join(&file.name)).with_context(verb)?;
+        durable::replace_with_mode(&folder.join(&file.name), file.text.as_bytes(), file.mode)
+            .with_context(verb)?;
     }
-    fs::File::open(folder).and_then(|folder| folder.sync_all()).with_context(verb)
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! What a person at the gateway can do. None of it needs the hub, and the hub can undo none of it.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -57,7 +57,7 @@ pub fn status(state_dir: &Path, as_json: bool) -> Result<()> {
 
 pub fn switch_off(state_dir: &Path) -> Result<()> {
     let file = state_dir.join(OFF_FILE);
-    service::private_file::replace(&file, b"").with_context(|| format!("write {}", file.display()))?;
+    wire::durable::replace_private(&file, b"").with_context(|| format!("write {}", file.display()))?;
     println!("Switched off. The hub can't reach the cameras until you run `holdfast-gateway on`.");
     Ok(())
 }
@@ -66,7 +66,7 @@ pub fn switch_on(state_dir: &Path) -> Result<()> {
     let file = state_dir.join(OFF_FILE);
     if state::is_switched_off(state_dir) {
         fs::remove_file(&file).with_context(|| format!("remove {}", file.display()))?;
-        File::open(state_dir)?.sync_all()?;
+        wire::durable::sync_folder(state_dir)?;
     }
     println!("Switched on.");
     Ok(())

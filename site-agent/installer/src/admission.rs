@@ -81,7 +81,7 @@ fn admit(places: &Places, folder: &Folder, record: &Record) -> Result<Statement>
         })?;
     folder::remove(&folder.trial)?;
     DirBuilder::new().mode(0o700).create(&folder.trial).context("create a folder for the package")?;
-    folder::sync_folder_of(&folder.trial)?;
+    wire::durable::sync_folder_of(&folder.trial)?;
     folder::replace(&folder.new_package, package, 0o600)?;
     let signed = keys.verify(&signature, File::open(&folder.new_package)?)?;
 

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use update::Places;
+use wire::durable::{replace_with_mode, sync_folder_of};
 
 use crate::installation::{Journal, Record};
 
@@ -88,17 +89,8 @@ impl Folder {
 }
 
 /// Atomically, and on disk when it returns.
-pub(crate) fn replace(file: &Path, mut content: impl Read, mode: u32) -> Result<()> {
-    let unfinished = file.with_added_extension("new");
-    let mut write = || {
-        let mut written = File::create(&unfinished)?;
-        written.set_permissions(Permissions::from_mode(mode))?;
-        io::copy(&mut content, &mut written)?;
-        written.sync_all()?;
-        fs::rename(&unfinished, file)?;
-        sync_folder_of(file)
-    };
-    write().with_context(|| format!("write {}", file.display()))
+pub(crate) fn replace(file: &Path, content: impl Read, mode: u32) -> Result<()> {
+    replace_with_mode(file, content, mode).with_context(|| format!("write {}", file.display()))
 }
 
 /// Removes a file or a folder, if it exists. That is on disk when it returns.
@@ -110,8 +102,4 @@ pub(crate) fn remove(path: &Path) -> Result<()> {
             removed.and_then(|()| sync_folder_of(path)).with_context(|| format!("remove {}", path.display()))
         }
     }
-}
-
-pub(crate) fn sync_folder_of(path: &Path) -> io::Result<()> {
-    File::open(path.parent().unwrap_or(path))?.sync_all()
 }

@@ -51,7 +51,7 @@ pub(crate) fn add_trial(folder: &Folder) -> Result<()> {
     folder::replace(&unit, text.as_bytes(), 0o644)?;
     folder::remove(&link)?;
     symlink(unit, &link)
-        .and_then(|()| folder::sync_folder_of(&link))
+        .and_then(|()| wire::durable::sync_folder_of(&link))
         .with_context(|| format!("enable {TRIAL}"))
 }
 

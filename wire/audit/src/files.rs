@@ -146,7 +146,7 @@ impl LogFiles {
         let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
-        File::open(&self.dir)?.sync_all()?;
+        wire::durable::sync_folder(&self.dir)?;
         Ok((file, text.len() as u64))
     }
 

@@ -3,8 +3,8 @@
 //! They are written by one version and read by another, so members are only ever added, with a default.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -162,11 +162,6 @@ impl Places {
     /// Replaces a file in the spool atomically.
     fn put(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         fs::create_dir_all(&self.spool)?;
-        let unfinished = self.spool.join(name).with_added_extension("new");
-        let mut file = File::create(&unfinished)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(unfinished, self.spool.join(name))?;
-        File::open(&self.spool)?.sync_all()
+        wire::durable::replace_private(&self.spool.join(name), bytes)
     }
 }

@@ -268,7 +268,7 @@ impl Packages {
         blocking(move || {
             let part = part;
             fs::rename(&part.0, path)?;
-            File::open(dir)?.sync_all()
+            wire::durable::sync_folder(&dir)
         })
         .await?;
         self.known.lock().checked.insert(package.hash.clone(), package.bytes);

@@ -4,7 +4,7 @@
 //! also be missing, so the folder is never created, and no answer counts without the marker.
 
 use std::fs;
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -17,6 +17,7 @@ use futures::FutureExt;
 use object_store::ObjectStoreExt;
 use object_store::local::LocalFileSystem;
 use tokio::sync::{Semaphore, oneshot};
+use wire::durable::{Replacement, sync_folder};
 use wire::time::UnixMicros;
 
 use super::{
@@ -116,18 +117,13 @@ impl Backend for Directory {
     async fn replace_marker(&self, bytes: Bytes) -> Result<(), StoreError> {
         self.run(ANSWER_TIMEOUT, move |root| {
             let failed = |error: io::Error| failure::of_file(&root.url, &error);
-            let new = root.path.join(format!("{MARKER}#{}", wire::clock::seed()));
-            let write = || {
-                let mut file = fs::File::create_new(&new)?;
-                file.write_all(&bytes)?;
-                file.sync_all()
-            };
-            let rename = || {
-                fs::rename(&new, root.path.join(MARKER))?;
-                fs::File::open(&root.path)?.sync_all()
-            };
-            let replaced = write().map_err(failed).and_then(|()| root.require_marker());
-            replaced.and_then(|()| rename().map_err(failed)).inspect_err(|_| drop(fs::remove_file(&new)))
+            let marker = root.path.join(MARKER);
+            // Several nodes may write at once.
+            let unfinished = root.path.join(format!("{MARKER}#{}", wire::clock::seed()));
+            let written = Replacement::write(&marker, unfinished, &bytes[..], 0o666);
+            let synced = written.and_then(Replacement::synced).map_err(failed)?;
+            root.require_marker()?;
+            synced.rename().and_then(|()| sync_folder(&root.path)).map_err(failed)
         })
         .await
     }

@@ -120,8 +120,7 @@ pub(super) fn create(inner: &Inner, number: u64) -> Result<(File, Marker), Journ
         file::delete(&path); // the next attempt makes it anew
         return Err(failed(error));
     }
-    let synced = File::open(&inner.dir).and_then(|dir| dir.sync_all());
-    synced.map_err(|error| io("sync folder", &inner.dir, error))?;
+    wire::durable::sync_folder(&inner.dir).map_err(|error| io("sync folder", &inner.dir, error))?;
     Ok((created, marker))
 }
 

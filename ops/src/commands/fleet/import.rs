@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
-use std::io::Write;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use api::cameras::CameraPassword;
 use fleet_file::sheet::{self, ColumnChoices, ImportOptions};
+use wire::durable::{Replacement, sync_folder};
 
 use super::files::{OutputArgs, accept};
 use crate::commands::human;
@@ -78,14 +78,9 @@ fn save_passwords(
     made.with_context(|| format!("make {}", folder.display()))?;
     for (name, password) in files {
         let path = folder.join(name);
-        let save = || {
-            // A temporary file has mode 0600 from its start.
-            let mut file = tempfile::NamedTempFile::new_in(folder)?;
-            writeln!(file, "{}", password.0)?;
-            file.as_file().sync_all()?;
-            anyhow::Ok(file.persist(&path)?)
-        };
+        let line = format!("{}\n", password.0);
+        let save = || Replacement::private(&path, line.as_bytes())?.synced()?.rename();
         save().with_context(|| format!("write {}", path.display()))?;
     }
-    std::fs::File::open(folder)?.sync_all().with_context(|| format!("sync {}", folder.display()))
+    sync_folder(folder).with_context(|| format!("sync {}", folder.display()))
 }

@@ -213,7 +213,7 @@ fn is_folder(entry: &fs::DirEntry) -> bool {
 
 /// Syncs a folder, so that the names in it survive a power failure.
 pub fn sync_folder(folder: &Path) -> Result<()> {
-    on_disk(folder, |folder| File::open(folder)?.sync_all()).map_err(ArchiveError::io("sync folder", folder))
+    on_disk(folder, wire::durable::sync_folder).map_err(ArchiveError::io("sync folder", folder))
 }
 
 /// Removes a folder of an ended ledger if it is empty, and its parent if that is empty, too.

@@ -5,7 +5,7 @@
 //! certificates/site.pem  certificates/site-https.pem   replaced by the daemon at each renewal
 //! ```
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, DirBuilder};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,8 +14,8 @@ use anyhow::{Context, Result, ensure};
 use nix::unistd::{Uid, User};
 use rcgen::KeyPair;
 use service::config::identity::CA;
-use service::private_file;
 use tempfile::TempDir;
+use wire::durable;
 use wire::transport::Identity;
 
 use crate::messages::{Certificates, MachineKind};
@@ -70,7 +70,8 @@ impl Installer {
     pub fn add(&mut self, name: impl Into<PathBuf>, text: &str) -> Result<PathBuf> {
         let name = name.into();
         let file = self.staging.path().join(&name);
-        private_file::replace(&file, text.as_bytes()).with_context(|| format!("write {}", file.display()))?;
+        durable::replace_private(&file, text.as_bytes())
+            .with_context(|| format!("write {}", file.display()))?;
         self.staged.push(name);
         Ok(file)
     }
@@ -151,8 +152,8 @@ impl Installer {
         let certificates = self.folder.join(CERTIFICATES);
         self.hand_over(&self.config)?;
         self.hand_over(&certificates)?;
-        File::open(certificates)?.sync_all()?;
-        Ok(File::open(&self.folder)?.sync_all()?)
+        durable::sync_folder(&certificates)?;
+        Ok(durable::sync_folder(&self.folder)?)
     }
 
     fn file_stem(&self) -> &'static str {

@@ -2,7 +2,7 @@
 //!
 //! Its text is `holdfast-recovery-` and 17 groups of four hex digits, of which the last is a checksum.
 
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, OpenOptions, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
@@ -73,7 +73,7 @@ impl RecoveryKey {
             let _ = written.set_len(0); // so that the next attempt can use it
             return Err(error);
         }
-        File::open(fs::canonicalize(file)?.parent().unwrap_or(Path::new("/")))?.sync_all()
+        wire::durable::sync_folder_of(&fs::canonicalize(file)?)
     }
 
     /// The secret itself, as text.

@@ -18,7 +18,7 @@ pub(crate) fn probe(dir: &Path) -> io::Result<()> {
     drop(file);
     let same = fs::read(&path)? == PIECE;
     fs::remove_file(&path)?;
-    File::open(dir)?.sync_all()?;
+    wire::durable::sync_folder(dir)?;
     if same { Ok(()) } else { Err(io::ErrorKind::InvalidData.into()) }
 }
 
