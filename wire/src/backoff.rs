@@ -19,6 +19,10 @@ impl Backoff {
         self.first.saturating_mul(2_u32.saturating_pow(failures)).min(self.max)
     }
 
+    pub fn longest(self) -> Duration {
+        self.max
+    }
+
     /// Returns the delay, and doubles it for the next time.
     pub fn advance(&mut self) -> Duration {
         let delay = self.after(0);

@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// Microseconds since the Unix epoch, UTC, by some machine's wall clock.
@@ -59,6 +60,20 @@ impl fmt::Display for UnixMicros {
     }
 }
 
+/// In UTC, with microseconds. A time that no calendar has is shown as its number.
+pub fn rfc3339(at: UnixMicros) -> String {
+    with_decimals(at, 6)
+}
+
+/// Like [`rfc3339`], without the fraction of the second.
+pub fn rfc3339_seconds(at: UnixMicros) -> String {
+    with_decimals(at, 0)
+}
+
+fn with_decimals(at: UnixMicros, decimals: usize) -> String {
+    Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.decimals$}"))
+}
+
 /// How far a clock is ahead of another, in microseconds. Displayed as `2 h ahead` or `20 min behind`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockOffset(pub i64);
@@ -88,6 +103,13 @@ impl fmt::Display for ClockOffset {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn times_are_shown_in_utc_and_never_rounded_up() {
+        assert_eq!(rfc3339(UnixMicros(1_700_000_000_000_000)), "2023-11-14T22:13:20.000000Z");
+        assert_eq!(rfc3339_seconds(UnixMicros(1_700_000_000_999_999)), "2023-11-14T22:13:20Z");
+        assert_eq!(rfc3339(UnixMicros::MAX), "9223372036854775807");
+    }
 
     #[test]
     fn clock_offsets_display_as_ahead_or_behind() {

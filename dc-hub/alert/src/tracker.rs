@@ -8,6 +8,7 @@ use std::time::Duration;
 use api::alerts::AlertEvent;
 use api::status::{Problem, ProblemKind, Severity};
 use decide::control::alerts::ANNOUNCED_MAX;
+use wire::backoff::Backoff;
 use wire::{SiteId, UnixMicros};
 
 use crate::reported_pace::ReportedPace;
@@ -232,8 +233,7 @@ fn quiet_time(over_after: Duration, relapses: u32) -> Duration {
     if relapses == 0 {
         return over_after;
     }
-    let doubled = over_after.max(GATHER).saturating_mul(2_u32.saturating_pow(relapses));
-    doubled.min(RELAPSE).max(over_after)
+    Backoff::new(over_after.max(GATHER), RELAPSE).after(relapses).max(over_after)
 }
 
 fn gather(event: AlertEvent, mut candidates: Vec<Candidate>, room: usize, now: UnixMicros) -> Option<News> {

@@ -5,12 +5,12 @@ use std::time::Duration;
 use jiff::Timestamp;
 use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
+use wire::backoff::Backoff;
 use wire::{TimeRange, UnixMicros};
 
 /// A report that couldn't be sent within this time is given up.
 pub(super) const LATE_MAX: Duration = Duration::from_secs(12 * 3600);
-const RETRY_FIRST: Duration = Duration::from_secs(5);
-const RETRY_MAX: Duration = Duration::from_secs(15 * 60);
+const RETRY: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(15 * 60));
 
 pub(super) struct Schedule<'a> {
     pub(super) at: Time,
@@ -42,7 +42,7 @@ impl Schedule<'_> {
 
 /// The pause after so many failures in a row.
 pub(super) fn retry_after(failures: u32) -> Duration {
-    RETRY_FIRST.saturating_mul(2u32.saturating_pow(failures.saturating_sub(1))).min(RETRY_MAX)
+    RETRY.after(failures.saturating_sub(1))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use wire::time::rfc3339_seconds;
 use wire::{UnixMicros, clock};
 
 /// Then it replaces `access.log.1`.
@@ -56,8 +57,8 @@ impl AccessLog {
             Entry::Vacant(new) => {
                 let (Viewer { node, stream }, from) = (viewer, from.ip().to_canonical());
                 let line = json!({
-                    "time": rfc3339(time), "event": "started", "node": node, "stream": stream,
-                    "from": from, "hub_time": rfc3339(hub_time),
+                    "time": rfc3339_seconds(time), "event": "started", "node": node, "stream": stream,
+                    "from": from, "hub_time": rfc3339_seconds(hub_time),
                 });
                 self.unsynced = Some(append(&self.path, &line)?);
                 tracing::info!(node, stream, %from, "a hub node opened a camera stream");
@@ -82,7 +83,7 @@ impl AccessLog {
             .viewings
             .extract_if(.., |_, viewing| viewing.connections == 0 && viewing.last_closed.elapsed() >= pause);
         for (Viewer { node, stream }, Viewing { bytes, last_closed, .. }) in ended {
-            let time = rfc3339(now - last_closed.elapsed());
+            let time = rfc3339_seconds(now - last_closed.elapsed());
             tracing::info!(node, stream, time, bytes, "a hub node closed a camera stream");
             let line =
                 json!({ "time": time, "event": "stopped", "node": node, "stream": stream, "bytes": bytes });
@@ -102,8 +103,4 @@ fn append(path: &Path, line: &Value) -> io::Result<File> {
     let mut file = OpenOptions::new().append(true).create(true).mode(0o600).open(path)?;
     file.write_all(format!("{line}\n").as_bytes())?;
     Ok(file)
-}
-
-fn rfc3339(time: UnixMicros) -> String {
-    jiff::Timestamp::from_second(time.0 / 1_000_000).unwrap_or_default().to_string()
 }

@@ -8,6 +8,7 @@ use archive::ArchiveError;
 use futures::future::OptionFuture;
 use tokio::sync::{Mutex, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
+use wire::backoff::Backoff;
 use wire::{StreamId, TimeRange, UnixMicros, clock};
 
 use super::client::{CardClient, CardError, CardErrorKind};
@@ -33,7 +34,7 @@ const SPEED_MIN: f64 = 0.1;
 const IDLE: Duration = Duration::from_secs(2);
 const INSPECT_EVERY: Duration = Duration::from_secs(600);
 /// A question that fails is repeated after this time, then twice as late, and so on.
-const INSPECT_AGAIN: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(3_600));
+const INSPECT_AGAIN: Backoff = Backoff::new(Duration::from_secs(30), Duration::from_secs(3_600));
 const ARCHIVE_ERROR_PAUSE: Duration = Duration::from_secs(60);
 /// A card that has failed to fill a gap counts as failing for so long, unless it fills another.
 const FAULT_SHOWN: Duration = Duration::from_secs(24 * 3_600);
@@ -188,10 +189,9 @@ impl Task {
                 state.failed_inspections = 0;
             }
             Err(error) => {
-                let (first, longest) = INSPECT_AGAIN;
                 pause = match error.kind {
-                    CardErrorKind::LoginRefused => longest,
-                    _ => first.saturating_mul(2_u32.saturating_pow(state.failed_inspections)).min(longest),
+                    CardErrorKind::LoginRefused => INSPECT_AGAIN.longest(),
+                    _ => INSPECT_AGAIN.after(state.failed_inspections),
                 };
                 state.failed_inspections = state.failed_inspections.saturating_add(1);
                 state.inspection_error = Some(error);

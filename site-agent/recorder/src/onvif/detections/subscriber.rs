@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use url::Url;
+use wire::backoff::Backoff;
 use wire::clock;
 use wire::text::excerpt;
 
@@ -17,8 +18,7 @@ use crate::source::access::AllowedAddresses;
 use crate::source::device::DeviceRegistry;
 use crate::source::stream::Stream;
 
-const RETRY_MIN: Duration = Duration::from_secs(1);
-const RETRY_MAX: Duration = Duration::from_secs(60);
+const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 /// The loss of a subscription that has lasted this long is no failure yet.
 const HEALTHY_AFTER: Duration = Duration::from_secs(30);
 /// Between the beginnings of two pulls, since some cameras answer at once.
@@ -91,7 +91,7 @@ impl Subscriber {
 
     /// When it is dropped, the subscription is ended in the background.
     pub(crate) async fn run(self, news: mpsc::Sender<News>) -> Infallible {
-        let mut retry = RETRY_MIN;
+        let mut retry = RETRY;
         loop {
             let (mut lasted, mut wait) = (Duration::ZERO, Duration::ZERO);
             let why = match self.subscribe_within_limits(&news).await {
@@ -108,12 +108,13 @@ impl Subscriber {
                 }
             };
             let is_failure = lasted < HEALTHY_AFTER;
-            retry = if is_failure { retry } else { RETRY_MIN };
+            retry = if is_failure { retry } else { RETRY };
             // Without a password, the limiter doesn't slow it down.
-            retry = if why == Failure::Login && is_failure { RETRY_MAX } else { retry };
+            if why == Failure::Login && is_failure {
+                retry = Backoff::new(RETRY.longest(), RETRY.longest());
+            }
             let _ = news.send(News::Lost { why: why.to_string(), is_failure }).await;
-            tokio::time::sleep(wait.max(retry)).await;
-            retry = (retry * 2).min(RETRY_MAX);
+            tokio::time::sleep(wait.max(retry.advance())).await;
         }
     }
 
