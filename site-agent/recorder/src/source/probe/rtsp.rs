@@ -4,8 +4,8 @@
 //! response shows that the camera is reachable, even an error.
 
 use super::ProbeAnswer;
+use crate::source::rtsp::{HEAD_BYTES_MAX, Head};
 
-const HEAD_BYTES_MAX: usize = 16 * 1024;
 const BODY_BYTES_MAX: usize = 64 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,18 +22,14 @@ pub(super) fn parse_response(bytes: &[u8]) -> Result<Option<(ProbeAnswer, usize)
     if bytes.iter().zip(magic).any(|(found, expected)| found != expected) {
         return Err(NotRtsp);
     }
-    let Some(end) = bytes.windows(4).position(|window| window == b"\r\n\r\n") else {
-        return if bytes.len() > HEAD_BYTES_MAX { Err(NotRtsp) } else { Ok(None) };
+    let Some((head, head_length)) = Head::read(bytes) else {
+        return if bytes.len() < HEAD_BYTES_MAX { Ok(None) } else { Err(NotRtsp) };
     };
-    let head = String::from_utf8_lossy(&bytes[..end]);
-    let mut lines = head.lines();
-    let status = lines.next().and_then(|line| line.split(' ').nth(1)).and_then(|code| code.parse().ok());
-    let body = lines.filter_map(|line| line.split_once(':')).find_map(|(name, value)| {
-        name.trim().eq_ignore_ascii_case("content-length").then(|| value.trim().parse::<usize>().ok())
-    });
-    let body = body.unwrap_or(Some(0)).filter(|body| *body <= BODY_BYTES_MAX).ok_or(NotRtsp)?;
-    let length = end + 4 + body;
-    let answer = answer_of(status.ok_or(NotRtsp)?);
+    if head.body_length() > BODY_BYTES_MAX {
+        return Err(NotRtsp);
+    }
+    let length = head_length + head.body_length();
+    let answer = answer_of(head.status().ok_or(NotRtsp)?);
     Ok((bytes.len() >= length).then_some((answer, length)))
 }
 
@@ -67,6 +63,12 @@ mod tests {
             assert_eq!(parse_response(&text[..cut]), Ok(None), "{cut}");
         }
         assert_eq!(parse_response(text), Ok(Some((ProbeAnswer::Free, whole))));
+    }
+
+    #[test]
+    fn a_camera_that_ends_its_lines_without_a_carriage_return_has_answered() {
+        let text = b"RTSP/1.0  453 Not Enough Bandwidth\nCSeq: 1\n\n";
+        assert_eq!(parse_response(text), Ok(Some((ProbeAnswer::Busy, text.len()))));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use wire::version::USER_AGENT;
 
 use super::error::RtspError;
 use super::login::{Challenge, Login};
-use super::message::{HEAD_BYTES_MAX, Head, leading_number};
+use super::message::{HEAD_BYTES_MAX, Head};
 use super::transport::{Route, write_all};
 use crate::source::access::tunnel::ByteStream;
 use crate::source::device::login::AuthScheme;
@@ -49,7 +49,7 @@ impl HttpTunnel {
             let mut get = self.request(route, login, "GET", GET_HEADERS).await?;
             let head = read_head(&mut get).await?;
             route.transcript.received(&head.0, "");
-            let status: u16 = head.0.split_whitespace().nth(1).and_then(leading_number).unwrap_or(0);
+            let status = head.status().unwrap_or(0);
             if let Some(login) = login.filter(|_| status == 401 && may_log_in) {
                 let challenge = Challenge::of(&head).map_err(|why| RtspError::Unsupported(why.to_owned()))?;
                 if self.challenge.is_none() || challenge.scheme != AuthScheme::Digest {

@@ -2,7 +2,7 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 
-pub(super) const HEAD_BYTES_MAX: usize = 16 << 10;
+pub(crate) const HEAD_BYTES_MAX: usize = 16 << 10;
 /// Descriptions have a few kilobytes.
 const BODY_BYTES_MAX: usize = 256 << 10;
 /// How the lines begin that we expect.
@@ -33,9 +33,24 @@ pub(super) struct Response {
 
 /// The first line and the headers.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Head(pub(super) String);
+pub(crate) struct Head(pub(super) String);
 
 impl Head {
+    /// The head with which `bytes` begin, and its length. `None` if it doesn't end within [`HEAD_BYTES_MAX`].
+    pub(crate) fn read(bytes: &[u8]) -> Option<(Self, usize)> {
+        let end = head_end(&bytes[..bytes.len().min(HEAD_BYTES_MAX)])?;
+        Some((Self(String::from_utf8_lossy(&bytes[..end]).into_owned()), end))
+    }
+
+    /// `None` for a request.
+    pub(crate) fn status(&self) -> Option<u16> {
+        self.0.split_whitespace().nth(1).and_then(leading_number)
+    }
+
+    pub(crate) fn body_length(&self) -> usize {
+        self.number("Content-Length").map_or(0, |length| length as usize)
+    }
+
     pub(super) fn all(&self, name: &'static str) -> impl Iterator<Item = &str> {
         let headers = self.0.lines().skip(1).filter_map(|line| line.split_once(':'));
         headers
@@ -168,12 +183,10 @@ impl Reader {
         if !BEGINNINGS.iter().any(begins_so) {
             return Found::Stray;
         }
-        let window = &self.buffer[..self.buffer.len().min(HEAD_BYTES_MAX)];
-        let Some(head_end) = head_end(window) else {
-            return if window.len() < HEAD_BYTES_MAX { Found::Incomplete } else { Found::Stray };
+        let Some((head, head_end)) = Head::read(&self.buffer) else {
+            return if self.buffer.len() < HEAD_BYTES_MAX { Found::Incomplete } else { Found::Stray };
         };
-        let head = Head(String::from_utf8_lossy(&window[..head_end]).into_owned());
-        let length = head.number("Content-Length").map_or(0, |length| length as usize);
+        let length = head.body_length();
         if length > BODY_BYTES_MAX {
             return Found::Stray;
         }
@@ -183,7 +196,7 @@ impl Reader {
         let body = self.buffer.split_to(head_end + length).split_off(head_end);
         let body = String::from_utf8_lossy(&body).into_owned();
         self.is_searching = false;
-        Found::Message(match head.0.split_whitespace().nth(1).and_then(leading_number) {
+        Found::Message(match head.status() {
             Some(status) => Message::Response(Response { status, head, body }),
             None => Message::Request(head),
         })

@@ -47,6 +47,7 @@ mod video_repair;
 pub(crate) use describe::SessionOptions;
 pub(crate) use error::RtspError;
 pub use group::{MulticastSession, fuzz_group};
+pub(crate) use message::{HEAD_BYTES_MAX, Head};
 pub(crate) use playing::{Playing, arrival_now};
 pub(crate) use replay_times::ReplayProgress;
 pub(crate) use reports::ReportTolerance;
