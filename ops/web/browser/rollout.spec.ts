@@ -10,7 +10,7 @@ import { expect, headline, press, review, rig, signIn, test } from './harness';
 const TOWNS = ['Aachen', 'Bonn', 'Düsseldorf', 'Essen', 'Gießen', 'Hamburg', 'Lübeck', 'München', 'Nürnberg', 'Ulm'];
 let recorder: ChildProcess;
 
-/** As Excel saves it in Germany. Only Köln Süd ever joins, so nothing connects to the others' addresses. */
+/** As Excel saves “CSV UTF-8” in Germany. Only Köln Süd ever joins, so nothing connects to the others' addresses. */
 function sheet({ mistakes = false } = {}) {
   const others = Array.from({ length: 199 }, (_, index) => `${TOWNS[index % 10]} ${Math.floor(index / 10) + 1}`);
   const rows = [
@@ -22,7 +22,7 @@ function sheet({ mistakes = false } = {}) {
     ),
     ...(mistakes ? ['Ulm 99;Tür;rtsp://10.8.0.11/1;;;a month'] : []),
   ];
-  return { name: 'shops.csv', mimeType: 'text/csv', buffer: Buffer.from(rows.join('\r\n'), 'latin1') };
+  return { name: 'shops.csv', mimeType: 'text/csv', buffer: Buffer.from(`\ufeff${rows.join('\r\n')}`) };
 }
 
 const choose = (page: Page, file: ReturnType<typeof sheet>) => page.getByLabel('Choose a file').setInputFiles(file);
@@ -96,6 +96,35 @@ test('with a node dead, a spreadsheet is corrected, planned, applied, rolled bac
   await page.getByRole('link', { name: 'See each site’s next step' }).click();
   await expect(headline(page)).toHaveText('0 of 200 joined.');
   await review(page);
+});
+
+test('a sheet that is not UTF-8 is refused until its encoding is chosen', async ({ page }) => {
+  const withShop = (name: string, encoding: BufferEncoding) => ({
+    ...sheet(),
+    buffer: Buffer.from(`Shop;Camera;URL\r\n${name};Door;rtsp://10.9.0.11/1\r\n`, encoding),
+  });
+  const encoding = page.getByLabel('Encoding');
+  await signIn(page);
+  await page.goto('/import');
+  for (const [bytes, label, name] of [
+    ['Eski\xfeehir', 'Turkish', 'Eskişehir'],
+    ['M\x9fnster S\x9fd', 'Western Europe, saved on a Mac', 'Münster Süd'],
+    ['Plze\xf2', 'Central Europe, such as Czech, Polish', 'Plzeň'],
+  ] as const) {
+    await choose(page, withShop(bytes, 'latin1'));
+    await expect(page.getByRole('alert').getByRole('listitem')).toHaveText(
+      /Row 2\s*this is not UTF-8 text: save the file as CSV UTF-8, or choose its encoding above\.?$/i,
+    );
+    await expect(plan(page)).toBeHidden();
+    await review(page);
+    await encoding.selectOption({ label });
+    await expect(plan(page).locator('tbody tr')).toContainText([name]);
+  }
+  await review(page);
+
+  await choose(page, withShop('Győr', 'utf8'));
+  await expect(plan(page).locator('tbody tr')).toContainText(['Győr']);
+  await expect(encoding).toBeHidden();
 });
 
 test('a shop is found by its name, and joins with the line from its page', async ({ page }) => {

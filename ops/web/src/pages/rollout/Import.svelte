@@ -1,4 +1,5 @@
 <script lang="ts">
+  import Choice from '../../components/Choice.svelte';
   import Field from '../../components/Field.svelte';
   import Head from '../../components/Head.svelte';
   import Loaded from '../../components/Loaded.svelte';
@@ -20,11 +21,14 @@
   const choosing = new Task();
   const history = new Resource(() => ok(api.GET('/fleet/history')), { everyMs: 10_000 });
   const imported = new Resource(() => file && read(file.bytes));
+  const isUnreadable = $derived(imported.value?.mistakes.some(({ message }) => message.includes('--encoding')));
 
   async function choose(input: HTMLInputElement) {
     const chosen = input.files?.[0];
     if (!chosen) return;
     file = applied = undefined;
+    // A file that has been saved as UTF-8 meanwhile would be misread in the last one's encoding.
+    options.encoding = '';
     try {
       if (chosen.size > MIB_MAX << 20) throw new Error(t.rollout.tooLarge(`${MIB_MAX} MiB`));
       file = { name: chosen.name, bytes: await chosen.arrayBuffer() };
@@ -71,13 +75,22 @@
       {#if file}<b>{file.name}</b>{:else}<span class="soft small">{t.rollout.format}</span>{/if}
     </div>
     <Refusal error={choosing.error} />
+    {#if file && (isUnreadable || options.encoding)}
+      <div class="encoding">
+        <Choice
+          label={t.rollout.encoding}
+          hint={t.rollout.encodingHint}
+          options={Object.entries(t.rollout.encodings)}
+          bind:value={options.encoding}
+        />
+      </div>
+    {/if}
     <details>
       <summary class="soft small">{t.rollout.options}</summary>
       <div class="fields">
         <div class="two">
           {@render option('label', t.rollout.label, t.rollout.columnsHint, 'Region, Wave')}
           {@render option('ignore', t.rollout.ignore, t.rollout.columnsHint, '')}
-          {@render option('encoding', t.rollout.encoding, t.rollout.encodingHint, 'windows-1250')}
         </div>
         <label class="tick"><input type="checkbox" bind:checked={prune} />{t.rollout.prune}</label>
       </div>
@@ -93,7 +106,7 @@
         {#if mistakes.length}
           <section class="stack" role="alert">
             <h2><span class="state loses">{t.rollout.mistakes(mistakes.length + left_out)}</span></h2>
-            <p class="soft">{t.rollout.mistakesText}</p>
+            <p class="soft">{isUnreadable ? t.rollout.unchanged : t.rollout.mistakesText}</p>
             <Remarks remarks={mistakes} />
           </section>
         {/if}

@@ -13,8 +13,10 @@
 
   /** The hub words its remarks for `holdfast fleet import`. */
   function inThisPage(message: string): string {
-    const option = (_: string, name: 'label' | 'ignore' | 'encoding') => t.rollout.option(t.rollout[name]);
-    return withNames(message, names).replace(/(?:its )?--(label|ignore|encoding)\b/g, option);
+    const option = (_: string, name: 'label' | 'ignore') => t.rollout.option(t.rollout[name]);
+    return withNames(message, names)
+      .replace(/give its --encoding.*/, t.rollout.chooseEncoding)
+      .replace(/(?:its )?--(label|ignore)\b/g, option);
   }
 </script>
 
