@@ -1,9 +1,13 @@
-//! Finds columns that are read as mere fields, although they seem to say what has happened, or when.
+//! Finds columns that are read as mere fields, although they seem to say what has happened, or when, and text among
+//! amounts.
 
 use std::collections::BTreeSet;
 
+use api::events::FieldValue;
+use wire::text::excerpt;
+
 use super::columns::{JournalColumn, Meaning};
-use super::{one_line, times, without_accents};
+use super::{JournalEntry, one_line, times, without_accents};
 use crate::sheet::row::Row;
 
 /// A column is judged by this many of its different values. One of kinds has fewer.
@@ -61,6 +65,32 @@ pub(super) fn find(columns: &[JournalColumn], rows: &[Row], usual_kind: &str) ->
         ))
     };
     columns.iter().enumerate().filter_map(doubt).collect()
+}
+
+/// Returns a warning for each field that is a number in most rows and text in others, such as `#DIV/0!`.
+pub(super) fn text_among_numbers(columns: &[JournalColumn], entries: &[JournalEntry]) -> Vec<String> {
+    let doubt = |column: &JournalColumn| {
+        let name = column.field.as_deref().filter(|_| !column.is_chosen)?;
+        let mut numbers = 0;
+        let mut texts = Vec::new();
+        for JournalEntry { line, event } in entries {
+            match event.details.fields.get(name) {
+                Some(FieldValue::Text(text)) => texts.push((line, text)),
+                Some(_) => numbers += 1,
+                None => {}
+            }
+        }
+        let (line, text) = texts.first().filter(|_| texts.len() < numbers)?;
+        let header = &column.header;
+        Some(format!(
+            "`{header}` is text in {} of {} rows, such as `{}` on line {line}, and a search by amount misses those: \
+             correct them, or give --column '{header}=field' if that is right",
+            texts.len(),
+            texts.len() + numbers,
+            excerpt(text)
+        ))
+    };
+    columns.iter().filter_map(doubt).collect()
 }
 
 /// Returns the first different values of a column.

@@ -78,12 +78,13 @@ pub fn read_journal(bytes: &[u8], options: &JournalOptions) -> Result<Noted<Jour
             Err(why) => findings.mistake(row.line, why),
         }
     }
-    let warnings = doubts::find(&columns, &rows, options.kind.as_deref().unwrap_or(KIND_BY_DEFAULT));
+    let mut warnings = doubts::find(&columns, &rows, options.kind.as_deref().unwrap_or(KIND_BY_DEFAULT));
     if let Err(mut mistakes) = findings.check() {
         // A column that isn't understood may be the cause.
         mistakes.found.extend(warnings.into_iter().map(|message| Mistake { line: None, message }));
         return Err(mistakes);
     }
+    warnings.extend(doubts::text_among_numbers(&columns, &entries));
     columns.retain(|column| column.header.contains(char::is_alphanumeric));
     findings.conclude(Journal { entries, columns, warnings })
 }

@@ -36,6 +36,17 @@ fn a_journal_in_another_encoding_is_refused_until_that_is_named() {
 }
 
 #[test]
+fn text_in_a_column_of_amounts_gets_a_warning_unless_the_column_is_named_a_field() {
+    let text =
+        "time;total;cashier\n2026-11-22 09:00;5;7\n2026-11-22 09:01;#DIV/0!;Jana\n2026-11-22 09:02;6;Mia\n";
+    let warnings = |options| read_journal(text.as_bytes(), &options).unwrap().value.warnings;
+    let [warning] = &warnings(JournalOptions::default())[..] else { panic!("not one warning") };
+    assert!(warning.starts_with("`total` is text in 1 of 3 rows, such as `#DIV/0!` on line 3,"), "{warning}");
+    let columns = vec!["total=field".parse().unwrap()];
+    assert!(warnings(JournalOptions { columns, ..JournalOptions::default() }).is_empty());
+}
+
+#[test]
 fn what_could_be_read_in_two_ways_is_refused_until_an_option_decides() {
     let text = "time;total\n03/04/2026 14:05;1.200\n";
     let mut options = JournalOptions::default();
