@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quinn::VarInt;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// The largest request or answer: a snapshot of the control log for a node of release 4acab18f, which takes no pieces.
+/// The largest request or answer.
 pub(crate) const MESSAGE_MAX: u32 = 64 << 20;
 /// The largest message without an answer: a report about all cameras of a site.
 pub(crate) const CAST_MAX: u32 = 1 << 18;

@@ -102,7 +102,7 @@ pub async fn check_seen(log: &ControlLog, mut seen: Vec<SeenEntry>) {
                 "the control log lacks an entry that a site or the store has seen"
             );
             log.report_lost(*lost);
-            // A leader of an earlier release begins no generation.
+            // The generation may not begin, as when the majority is lost meanwhile.
             let begun = log.wait_for(|state| state.generation() > lost.generation);
             let _ = tokio::time::timeout(SITES_AWAITED_MAX, begun).await;
             seen.retain(|one| log.misses(*one));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use control_log::{ControlLog, ProposeError};
-use decide::control::{CommandRefusal, ControlCommand, ControlState, LogFormat};
+use decide::control::{CommandRefusal, ControlCommand, ControlState};
 use service::workers::Worker;
 
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -33,11 +33,6 @@ impl From<ShareError> for serve::ApiError {
     }
 }
 
-/// A single node has nobody to tell, and its log stays readable for earlier releases.
-pub fn is_needed(log: &ControlLog) -> bool {
-    log.state().format() >= LogFormat::ONE_HUB || log.members().borrow().len() > 1
-}
-
 /// Returns a state that includes the change.
 pub async fn commit(log: &ControlLog, command: ControlCommand) -> Result<Arc<ControlState>, ShareError> {
     let proposed = log.propose(command).await?;
@@ -55,7 +50,7 @@ async fn applied(log: &ControlLog, index: u64) -> Result<Arc<ControlState>, Shar
     Err(ShareError::NotApplied)
 }
 
-/// Commits an entry without effect, which every release can read. All that was committed before has a lower index.
+/// Commits an entry without effect. All that was committed before has a lower index.
 pub(crate) async fn barrier(log: &ControlLog) -> Result<u64, ProposeError> {
     Ok(log.propose(ControlCommand::Unfreeze { sites: Default::default(), by: None }).await?.index)
 }
@@ -83,15 +78,9 @@ pub fn repeat_unless_done(worker: &Worker, outcome: Result<(), impl Into<anyhow:
 }
 
 /// A job that calls `share` again and again. Until that succeeds, a node goes by what it knows itself.
-pub async fn repeat<F: Future<Output = Result<(), ShareError>>>(
-    log: &ControlLog,
-    worker: &Worker,
-    share: impl Fn() -> F,
-) {
+pub async fn repeat<F: Future<Output = Result<(), ShareError>>>(worker: &Worker, share: impl Fn() -> F) {
     loop {
-        if is_needed(log) {
-            repeat_unless_done(worker, share().await);
-        }
+        repeat_unless_done(worker, share().await);
         worker.rest(INTERVAL).await;
     }
 }

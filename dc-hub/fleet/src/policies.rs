@@ -56,7 +56,7 @@ impl SitePolicies {
     pub fn share(self: &Arc<Self>, node: &NodeContext) {
         let state = (self.clone(), node.log.clone(), node.me());
         node.workers.keep_running("sharing of replication policies", state, |(policies, log, me), worker| {
-            Box::pin(sharing::repeat(log, worker, || policies.exchange(log, *me)))
+            Box::pin(sharing::repeat(worker, || policies.exchange(log, *me)))
         });
     }
 

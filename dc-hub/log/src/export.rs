@@ -110,7 +110,7 @@ pub fn restore(
     restore_and_apply((dir, None), export, node, seen, chance, &[])
 }
 
-/// Like [`restore`], with `further` commands in the same step, which may raise the format. If one is refused, nothing is written.
+/// Like [`restore`], with `further` commands in the same step. If one is refused, nothing is written.
 /// The folder may have the log `replaced`.
 pub fn restore_and_apply(
     (dir, replaced): (PathBuf, Option<ReplacedLog>),
@@ -131,8 +131,8 @@ pub fn restore_and_apply(
         ControlCommand::Membership(Membership::of([me])),
         ControlCommand::BeginGeneration { seen, salt },
     ];
-    let needed = further.iter().map(ControlCommand::format).max().filter(|needed| *needed > state.format());
-    let raise = needed.map(|format| ControlCommand::RaiseFormat { format });
+    let format = further.iter().map(ControlCommand::format).fold(LogFormat::BASELINE, Ord::max);
+    let raise = (format > state.format()).then_some(ControlCommand::RaiseFormat { format });
     let mut index = before.0;
     for command in first.iter().chain(&raise).chain(further) {
         index += 1;

@@ -8,7 +8,7 @@ use openraft::errors::Fatal;
 
 use crate::log::ControlLog;
 use crate::message::{Request, Response};
-use crate::peer_client::{DiskReplaced, Envelope, open};
+use crate::peer_client::{DiskReplaced, Envelope};
 use crate::propose::check_proposal;
 use crate::raft::{Snapshot, Types, Vote};
 use crate::rollback::Note;
@@ -18,12 +18,12 @@ use crate::state_machine::StoredSnapshot;
 impl ControlLog {
     /// Answers a request. The caller must have authenticated `from`.
     pub async fn handle(&self, from: NodeId, request: Bytes) -> Bytes {
-        let envelope: Result<Envelope<Request>, String> = open(&request);
+        let envelope: Result<Envelope<Request>, String> = self.peer_client().open(from, &request);
         let from = envelope.as_ref().ok().and_then(|sent| self.unknown_leader(sent)).unwrap_or(from);
         let named = self.member_disk_id(from);
         let response = match envelope.and_then(|envelope| self.admit(from, envelope)) {
             Ok(Envelope { message, note, .. }) => {
-                self.answer(from, message, note.as_ref()).await.unwrap_or_else(|refused| refused)
+                self.answer(from, message, &note).await.unwrap_or_else(|refused| refused)
             }
             Err(why) => Response::NotDone(why),
         };
@@ -39,21 +39,18 @@ impl ControlLog {
     fn unknown_leader(&self, envelope: &Envelope<Request>) -> Option<NodeId> {
         let is_of_leader = matches!(
             envelope.message,
-            Request::Introduce
-                | Request::GiveWay { .. }
-                | Request::Append(_)
-                | Request::Snapshot { .. }
-                | Request::SnapshotPiece { .. }
+            Request::Introduce | Request::GiveWay { .. } | Request::Append(_) | Request::SnapshotPiece { .. }
         );
-        envelope.from_node.filter(|node| is_of_leader && !self.members().borrow().contains_key(node))
+        let node = envelope.from_node;
+        (is_of_leader && !self.members().borrow().contains_key(&node)).then_some(node)
     }
 
     /// Checks the disk ids of both ends.
     fn admit(&self, from: NodeId, envelope: Envelope<Request>) -> Result<Envelope<Request>, String> {
         let Envelope { from: disk, to, to_node, .. } = envelope;
         // A sender with an outdated membership means the node that this one has replaced. That says nothing about this disk.
-        if let Some(other) = to_node.filter(|node| *node != self.me() && to.is_some()) {
-            return Err(format!("this is {}, not {other}", self.me()));
+        if to_node != self.me() && to.is_some() {
+            return Err(format!("this is {}, not {to_node}", self.me()));
         }
         self.peer_client().check(from, self.member_disk_id(from), disk)?;
         self.peer_client().take_envelope(from, &envelope)?;
@@ -65,12 +62,7 @@ impl ControlLog {
         Ok(envelope)
     }
 
-    async fn answer(
-        &self,
-        from: NodeId,
-        request: Request,
-        note: Option<&Note>,
-    ) -> Result<Response, Response> {
+    async fn answer(&self, from: NodeId, request: Request, note: &Note) -> Result<Response, Response> {
         if let Some(why) = self.stop_reason() {
             return Err(Response::NotDone(format!("{}'s control log has stopped: {why}", self.me())));
         }
@@ -78,7 +70,7 @@ impl ControlLog {
         let leader =
             |vote: &Vote| self.speaks_for_itself(from, vote).and_then(|()| self.check_leader(vote, note));
         let candidate =
-            |vote: &Vote| self.speaks_for_itself(from, vote).and_then(|()| self.check_candidate(note));
+            |vote: &Vote| self.speaks_for_itself(from, vote).and_then(|()| self.check_candidate(Some(note)));
         Ok(match request {
             Request::Append(rpc) => {
                 leader(&rpc.vote)?;
@@ -96,10 +88,6 @@ impl ControlLog {
             Request::PreVote(rpc) => {
                 candidate(&rpc.vote)?;
                 raft.pre_vote(rpc.into_request(self.own_vote())).await.map_or_else(stopped, Response::Vote)
-            }
-            Request::Snapshot { vote, meta, state } => {
-                leader(&vote)?;
-                self.install(vote, StoredSnapshot { meta, state }).await
             }
             Request::SnapshotPiece { vote, piece } => {
                 leader(&vote)?;
@@ -121,7 +109,7 @@ impl ControlLog {
             Request::Introduce => Response::Introduced {
                 disk: self.peer_client().own_disk(),
                 begun: self.has_entries(),
-                progress: Some(self.rollbacks().progress().map_err(stopped)?),
+                progress: self.rollbacks().progress().map_err(stopped)?,
             },
         })
     }

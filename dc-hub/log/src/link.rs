@@ -4,7 +4,6 @@ use std::future::Future;
 use std::time::Duration;
 
 use decide::NodeId;
-use decide::control::LogFormat;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
@@ -97,8 +96,8 @@ impl Link {
         self.check_elected(vote)?;
         let own = self.calls.rollbacks().progress().map_err(unreachable)?;
         // A node with a later term deposes this leader with its next answer.
-        let progress = progress.filter(|its| its.term <= vote.leader_id().term && its.lineage == own.lineage);
-        if let Some(applied) = progress.and_then(|its| its.applied)
+        let is_comparable = progress.term <= vote.leader_id().term && progress.lineage == own.lineage;
+        if let Some(applied) = progress.applied.filter(|_| is_comparable)
             && positions::lacks(self.calls.disk(), applied).map_err(unreachable)?
         {
             let answer = self.ask(Request::GiveWay { vote, generation: own.generation }, within).await?;
@@ -144,10 +143,6 @@ impl Link {
         snapshot: StoredSnapshot,
         each_within: Duration,
     ) -> Result<Response, RpcError> {
-        if self.calls.format_of(self.target) < LogFormat::SNAPSHOT_PIECES {
-            let StoredSnapshot { meta, state } = snapshot;
-            return self.ask_as_leader(vote, Request::Snapshot { vote, meta, state }, each_within).await;
-        }
         let packed = tokio::task::spawn_blocking(move || Packed::of(&snapshot)).await;
         let packed = packed.map_err(unreachable)?.map_err(unreachable)?;
         for piece in packed.pieces() {
@@ -214,8 +209,6 @@ impl RaftNetworkV2<Types> for Link {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        // Release 1928378e would drop the fields that it doesn't know, so the node's last word isn't enough.
-        self.ask(Request::Introduce, option.soft_ttl()).await?;
         self.check_format().await?;
         let snapshot = StoredSnapshot { meta: snapshot.meta, state: snapshot.snapshot };
         tokio::select! {

@@ -55,7 +55,7 @@ struct Inner {
     watched: Arc<WatchChannels>,
     tasks: [JoinHandle<()>; 2],
     recovery: OnceLock<JoinHandle<()>>,
-    /// Held while a generation is begun, or the log is set aside.
+    /// Held while the log is raised to the baseline, a generation is begun, or the log is set aside.
     recovering: Mutex<()>,
     /// Allows one membership change at a time.
     changing: Mutex<()>,

@@ -26,7 +26,6 @@ type Done = Result<(), MembershipChangeError>;
 /// Wait between two attempts to reach a node.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Adds missing disk ids to the membership, for nodes that were added by an earlier version.
 impl ControlLog {
     /// Creates a log with one or more nodes. Call it once, on one of them. Waits until all of them were
     /// reached, since the membership needs their disk ids.

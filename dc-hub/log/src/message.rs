@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::disk_id::DiskId;
 use crate::error::MembershipChangeError;
 use crate::member::{Member, TwoVoterPolicy};
-use crate::raft::{Shared, SnapshotMeta, Types, Vote};
+use crate::raft::{Types, Vote};
 use crate::raft_messages::{AppendAnswer, Candidacy};
 use crate::rollback::Progress;
 use crate::snapshot_pieces::Piece;
@@ -36,12 +36,6 @@ pub(crate) enum Request {
     Append(AppendEntriesRequest<Types>),
     Vote(Candidacy),
     PreVote(Candidacy),
-    /// Only to a node that takes no pieces.
-    Snapshot {
-        vote: Vote,
-        meta: SnapshotMeta,
-        state: Shared,
-    },
     SnapshotPiece {
         vote: Vote,
         piece: Piece,
@@ -53,7 +47,7 @@ pub(crate) enum Request {
     Change(MembershipChange),
     /// Asks for the disk id and the progress.
     Introduce,
-    /// From a leader that lacks entries which the receiver has applied. Only to a node that has told its progress.
+    /// From a leader that lacks entries which the receiver has applied.
     GiveWay {
         vote: Vote,
         generation: Generation,
@@ -74,9 +68,7 @@ pub(crate) enum Response {
         disk: DiskId,
         /// Whether it has log entries.
         begun: bool,
-        /// Releases up to 0.4.0 don't say.
-        #[serde(default)]
-        progress: Option<Progress>,
+        progress: Progress,
     },
     /// Not done, since this node is not the leader.
     NotLeader(Option<u64>),

@@ -47,11 +47,7 @@ impl ControlLog {
         let notes = self.state().review().map(|open| open.notes.clone()).unwrap_or_default();
         let (cause, known_until) = (ReviewCause::WentBack, ended.known_until);
         let review = ControlCommand::Review(ReviewCommand::Open { cause, known_until, notes });
-        // Holds can't wait for the update of a node.
-        if self.check_readable(&review).await.is_ok() {
-            self.raise_format_for(&review).await?;
-            committed(self.append(review).await)?;
-        }
+        committed(self.append(review).await)?;
         let begin = ControlCommand::BeginGeneration { seen: ended.generation, salt: wire::clock::seed() };
         committed(self.append(begin).await)?;
         tracing::error!(

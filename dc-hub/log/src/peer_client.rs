@@ -33,21 +33,22 @@ const ASK_FORMAT_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Envelope<T> {
     pub(crate) from: DiskId,
-    /// Releases up to 0.4.0 don't say.
-    #[serde(default)]
-    pub(crate) from_node: Option<NodeId>,
+    pub(crate) from_node: NodeId,
     /// The receiver's disk id in the sender's membership, if it has one.
     pub(crate) to: Option<DiskId>,
-    /// Whom the sender takes the receiver for. Earlier releases don't say.
-    #[serde(default)]
-    pub(crate) to_node: Option<NodeId>,
-    /// The newest [`LogFormat`] that the sender reads. Release 1928378e doesn't say.
-    #[serde(default)]
+    /// Whom the sender takes the receiver for.
+    pub(crate) to_node: NodeId,
+    /// The newest [`LogFormat`] that the sender reads.
     pub(crate) reads: u32,
-    /// Releases up to 0.4.0 send none.
-    #[serde(default)]
-    pub(crate) note: Option<Note>,
+    pub(crate) note: Note,
     pub(crate) message: T,
+}
+
+/// What can be read of the [`Envelope`] of any version.
+#[derive(Deserialize)]
+struct EnvelopeHead {
+    #[serde(default)]
+    reads: u32,
 }
 
 /// Why a request has no valid answer.
@@ -72,7 +73,7 @@ pub(crate) struct PeerClient {
     own: DiskId,
     rollbacks: Arc<Rollbacks>,
     formats: watch::Sender<BTreeMap<NodeId, LogFormat>>,
-    /// Nodes whose disk was replaced. Each is logged once, not at every heartbeat.
+    /// Nodes that are refused for their disk or their version. Each is logged once, not at every heartbeat.
     reported: Arc<Mutex<BTreeSet<NodeId>>>,
 }
 
@@ -112,21 +113,42 @@ impl PeerClient {
     ) -> Result<(DiskId, Response), CallError> {
         let request = self.encode_envelope(node, named, request).map_err(CallError::Encode)?;
         let answer = self.peers.call(node, request).await?;
-        let answer: Envelope<Response> = open(&answer).map_err(CallError::Answer)?;
+        let answer: Envelope<Response> = self.open(node, &answer).map_err(CallError::Answer)?;
         self.check(node, named, answer.from).map_err(CallError::Answer)?;
         self.take_envelope(node, &answer).map_err(CallError::Answer)?;
-        if let Response::Introduced { progress: Some(progress), .. } = &answer.message {
+        if let Response::Introduced { progress, .. } = &answer.message {
             self.rollbacks.take_progress(node, *progress);
         }
         Ok((answer.from, answer.message))
     }
 
+    /// Decodes a message. A node that doesn't read the baseline is refused, so it neither votes nor gets entries.
+    pub(crate) fn open<T: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        message: &[u8],
+    ) -> Result<Envelope<T>, String> {
+        let undecodable =
+            |error| format!("can't decode a message: {error} (do both nodes run the same version?)");
+        let EnvelopeHead { reads } = serde_json::from_slice(message).map_err(undecodable)?;
+        if LogFormat::shared_with(reads) < LogFormat::BASELINE {
+            self.note_format(node, reads);
+            return Err(
+                self.refuse(node, format!("{node} runs a version that is too old for this hub: update it"))
+            );
+        }
+        serde_json::from_slice(message).map_err(undecodable)
+    }
+
     /// Takes in what a node says beside its message. It must come before the message is used.
     pub(crate) fn take_envelope<T>(&self, node: NodeId, envelope: &Envelope<T>) -> Result<(), String> {
-        let format = LogFormat::shared_with(envelope.reads);
+        self.note_format(node, envelope.reads);
+        self.rollbacks.take_note((node, envelope.from), &envelope.note).map_err(|error| error.to_string())
+    }
+
+    fn note_format(&self, node: NodeId, reads: u32) {
+        let format = LogFormat::shared_with(reads);
         self.formats.send_if_modified(|formats| formats.insert(node, format) != Some(format));
-        let Some(note) = &envelope.note else { return Ok(()) };
-        self.rollbacks.take_note((node, envelope.from), note).map_err(|error| error.to_string())
     }
 
     pub(crate) fn member_formats(&self) -> watch::Receiver<BTreeMap<NodeId, LogFormat>> {
@@ -156,14 +178,13 @@ impl PeerClient {
         to: Option<DiskId>,
         message: impl Serialize,
     ) -> Result<Bytes, String> {
-        let (reads, note) = (LogFormat::NEWEST.into(), Some(self.rollbacks.note_for(node)));
         let envelope = Envelope {
             from: self.own,
-            from_node: Some(self.rollbacks.me()),
+            from_node: self.rollbacks.me(),
             to,
-            to_node: Some(node),
-            reads,
-            note,
+            to_node: node,
+            reads: LogFormat::NEWEST.into(),
+            note: self.rollbacks.note_for(node),
             message,
         };
         serde_json::to_vec(&envelope).map(Bytes::from).map_err(|error| error.to_string())
@@ -178,17 +199,15 @@ impl PeerClient {
         if named.is_none_or(|named| named == shown) {
             return Ok(());
         }
-        let why = DiskReplaced(node).to_string();
+        Err(self.refuse(node, DiskReplaced(node).to_string()))
+    }
+
+    fn refuse(&self, node: NodeId, why: String) -> String {
         if self.reported.lock().insert(node) {
             tracing::error!("{why}");
         }
-        Err(why)
+        why
     }
-}
-
-pub(crate) fn open<T: DeserializeOwned>(message: &[u8]) -> Result<Envelope<T>, String> {
-    serde_json::from_slice(message)
-        .map_err(|error| format!("can't decode a message: {error} (do both nodes run the same version?)"))
 }
 
 /// The error message for a node that has lost its control log.

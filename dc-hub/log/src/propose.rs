@@ -31,6 +31,14 @@ impl ControlLog {
         }
         // Also here, since a leader of an earlier version would drop the fields that it doesn't know.
         self.check_readable(&command).await?;
+        // A leader of the release before raises its log only for a command that needs it.
+        if self.is_below_baseline() && command.keeps_less_below_baseline() {
+            self.send_to_leader(ControlCommand::asking_for_baseline()).await?;
+        }
+        self.send_to_leader(command).await
+    }
+
+    async fn send_to_leader(&self, command: ControlCommand) -> Result<CommittedProposal, ProposeError> {
         let leader = self.leader().ok_or(ProposeError::NoLeader)?;
         let answer = self.propose_at(leader, command.clone()).await?;
         match answer {
@@ -61,13 +69,19 @@ impl ControlLog {
 
     /// Proposes a command if this node is the leader.
     pub(crate) async fn propose_if_leader(&self, command: ControlCommand) -> Response {
-        if let Err(not_done) = self.begin_due_generation().await {
+        if let Err(not_done) = self.prepare_for_commands().await {
             return not_done;
         }
         match self.raise_format_for(&command).await {
             Ok(()) => self.append(command).await,
             Err(not_done) => not_done,
         }
+    }
+
+    /// On the leader: commits what has to come before any command.
+    pub(crate) async fn prepare_for_commands(&self) -> Result<(), Response> {
+        self.raise_to_baseline().await?;
+        self.begin_due_generation().await
     }
 
     pub(crate) async fn append(&self, command: ControlCommand) -> Response {

@@ -1,4 +1,4 @@
-//! Brings a node that went back into the log again.
+//! Brings a node that went back into the log again, and has a new leader commit what must come before any command.
 
 use std::io;
 use std::time::Duration;
@@ -82,15 +82,17 @@ impl ControlLog {
             tracing::info!("this node's control log has caught up, and it votes again");
             return true;
         }
-        if self.leadership().borrow().own_term.is_some() {
-            let _ = tokio::time::timeout(self.timing().propose, self.begin_due_generation()).await;
+        let is_leading = self.leadership().borrow().own_term.is_some();
+        if is_leading {
+            let _ = tokio::time::timeout(self.timing().propose, self.prepare_for_commands()).await;
         }
         let went_back = members.keys().any(|node| rollbacks.findings().went_back(*node));
-        went_back || rollbacks.went_back() || rollbacks.ended_generation().is_some()
+        let is_raise_due = is_leading && self.is_below_baseline();
+        is_raise_due || went_back || rollbacks.went_back() || rollbacks.ended_generation().is_some()
     }
 
     /// Fails unless this node may take the entries of this leader.
-    pub(crate) fn check_leader(&self, vote: &Vote, note: Option<&Note>) -> Result<(), Response> {
+    pub(crate) fn check_leader(&self, vote: &Vote, note: &Note) -> Result<(), Response> {
         let following = self.rollbacks().findings().following(note, vote.leader_id().term);
         match following {
             Following::Accept => return Ok(()),

@@ -55,7 +55,8 @@ pub struct MemberStatus {
 impl ReplicaStatus {
     /// The names of voters that aren't known to read this log.
     pub fn outdated_voters(&self) -> Vec<String> {
-        let outdated = self.members.values().filter(|node| node.voter && node.reads_format < self.format);
+        let needed = self.format.max(LogFormat::BASELINE);
+        let outdated = self.members.values().filter(|node| node.voter && node.reads_format < needed);
         outdated.map(|node| node.member.name.clone()).collect()
     }
 }

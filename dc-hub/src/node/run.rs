@@ -26,7 +26,7 @@ use custody::storage::Storage;
 use custody::storage::backups::Backups;
 use custody::storage::key_service::KeyService;
 use custody::storage::upkeep::Upkeep;
-use decide::control::{LogFormat, NodeRole};
+use decide::control::NodeRole;
 use decide::standby::StandbyRunnerSettings;
 use decide::{HostId, PathId};
 use fleet::certificates::Certificates;
@@ -165,7 +165,7 @@ async fn run_until(
         workers.spawn_job("index rebuild", |worker| index_rebuild::run(vault, sites, storage, worker))
     });
 
-    node.compress_index(&log);
+    node.compress_index();
     let cases = Cases::start(context, &storage);
     let sites = downlink.sites.clone();
     let is_connected = Arc::new(move |site: &_| sites.state(site).is_some_and(|site| site.connected));
@@ -333,11 +333,9 @@ impl Node {
         })
     }
 
-    /// Only once this node can't go back to an earlier release anyway.
-    fn compress_index(&self, log: &ControlLog) {
-        let (log, archive) = (log.clone(), self.vault.archive().clone());
+    fn compress_index(&self) {
+        let archive = self.vault.archive().clone();
         self.workers.spawn_until_shutdown("compression of the index", |worker| async move {
-            log.wait_for(|state| state.format() >= LogFormat::COMPRESSED_INDEX).await;
             if let Ok(Err(error)) = tokio::task::spawn_blocking(move || archive.compress_index()).await {
                 tracing::warn!(%error, "the index stays uncompressed until the next start");
                 worker.record_error(error);

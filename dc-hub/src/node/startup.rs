@@ -31,7 +31,7 @@ pub fn check(config: &HubConfig) -> StartupProblems {
     found.impaired.extend(config.store.iter().flat_map(store::Bucket::local_problems));
     if config.vault.shorten_after.is_none() {
         let advice = format!(
-            "is not set, so one administrator's token can delete all footage at once. Once all nodes are updated, add \
+            "is not set, so one administrator's token can delete all footage at once. Add \
              `shorten_after_s = {NEW_SHORTEN_AFTER_S}` to [vault]: such changes then wait three days, and can be cancelled"
         );
         found.upcoming.push(("vault.shorten_after_s", advice));

@@ -58,7 +58,6 @@ impl Exchange {
         let present = (last.is_complete && age < VALIDITY).then_some(&last);
         let (state, since) = match (self.relay.reach(node), present) {
             (NodeReach::Down { since }, _) => (NodeState::Down, Some(since)),
-            (NodeReach::Outdated, _) => (NodeState::Outdated, None),
             (NodeReach::Up, Some(present)) => (NodeState::Up, Some(present.position.started)),
             (NodeReach::Up, None) => (NodeState::Unknown, None),
         };

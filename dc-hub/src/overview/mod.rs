@@ -223,7 +223,7 @@ impl Moment<'_> {
             own: Some(self.view.own_link(site, heard, &self.state, &self.snapshot)),
             cameras: cameras.map(CameraId::local).collect(),
         })?;
-        // The keeper may be down, or of a release that takes no lists. Sites tell every voter.
+        // The keeper may be down. Sites tell every voter.
         if link.reported_problems.is_empty() {
             link.reported_problems = self.view.downlink.sites.reported_problems(site);
         }

@@ -38,8 +38,7 @@ impl HubView {
                 sites_kept: kept.count(),
                 draining: standby.as_ref().is_some_and(|standby| standby.draining),
                 standby,
-                outdated: node.state == NodeState::Outdated
-                    || report.as_ref().is_some_and(|report| nodes.is_outdated(&report.version)),
+                outdated: report.as_ref().is_some_and(|report| nodes.is_outdated(&report.version)),
                 report,
             }
         };

@@ -53,7 +53,6 @@ fn only_a_keeper_that_is_up_speaks_for_its_sites() {
     assert_eq!(said(nodes(NodeState::Down, false)), (false, Some(Interruption::Stranded), "refused".into()));
     assert_eq!(said(nodes(NodeState::Down, true)), not_known);
     assert_eq!(said(Nodes { reach_majority: false, ..nodes(NodeState::Down, false) }), not_known);
-    assert_eq!(said(nodes(NodeState::Outdated, true)), not_known);
     assert_eq!(said(nodes(NodeState::Unknown, true)), not_known);
 }
 

@@ -44,10 +44,6 @@ pub enum StoreError {
         "the store {store} is used by a hub that was rebuilt or restored after this one began: shut this one down. It deletes nothing"
     )]
     Superseded { store: String },
-    #[error(
-        "some entries are pruned on this node, and not every node of the hub understands that in the store: update all nodes"
-    )]
-    OutdatedNodes,
     #[error("the store {store} keeps no versions, so it knows nothing of earlier times")]
     NoVersions { store: String },
     /// A file that `[store]` names can't be used.

@@ -12,23 +12,16 @@ const LEVEL: i32 = 3;
 /// No reader unpacks more, so a larger message is written as it is.
 const UNPACKED_BYTES_MAX: usize = 32 << 20;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IndexEncoding {
-    /// The protobuf message itself, which every release reads.
-    Plain,
-    Compressed,
-}
-
 impl IndexObject {
-    pub fn to_content(&self, encoding: IndexEncoding) -> Vec<u8> {
+    pub fn to_content(&self) -> Vec<u8> {
         let plain = self.encode_to_vec();
-        if encoding == IndexEncoding::Plain || plain.len() > UNPACKED_BYTES_MAX {
+        if plain.len() > UNPACKED_BYTES_MAX {
             return plain;
         }
         zstd::bulk::compress(&plain, LEVEL).map_or(plain, |frame| [&[COMPRESSED], frame.as_slice()].concat())
     }
 
-    /// Reads either encoding. An error says what is wrong with the content.
+    /// Reads compressed content, or the message itself. An error says what is wrong with the content.
     pub fn from_content(content: Vec<u8>) -> Result<Self, String> {
         let plain = match content.split_first() {
             Some((&COMPRESSED, frame)) => unpack(frame)?,
@@ -59,9 +52,8 @@ mod tests {
     #[test]
     fn both_encodings_are_read_and_a_cut_frame_is_refused() {
         let object = object(1000);
-        let plain = object.to_content(IndexEncoding::Plain);
-        let compressed = object.to_content(IndexEncoding::Compressed);
-        assert_eq!(plain, object.encode_to_vec(), "earlier releases read exactly this");
+        let plain = object.encode_to_vec();
+        let compressed = object.to_content();
         assert!(compressed.len() < 100);
         assert!(IndexObject::decode(compressed.as_slice()).is_err(), "nobody may take it for a message");
         for length in 1..compressed.len() {
@@ -75,7 +67,7 @@ mod tests {
     #[test]
     fn nothing_is_unpacked_beyond_the_limit_and_nothing_is_written_that_would_be() {
         let large = object(UNPACKED_BYTES_MAX);
-        assert!(IndexObject::from_content(large.to_content(IndexEncoding::Compressed)).unwrap() == large);
+        assert!(IndexObject::from_content(large.to_content()).unwrap() == large);
 
         let refusal = |frames: &[&[u8]]| {
             IndexObject::from_content([vec![COMPRESSED], frames.concat()].concat()).map(drop).unwrap_err()

@@ -34,7 +34,6 @@ pub use bucket::{
 };
 pub use error::StoreError;
 pub use follow::{Followed, Listing};
-pub use index_encoding::IndexEncoding;
 pub use keys::{HubKey, Keyring};
 pub use location::{Location, LocationError};
 pub use locks::LockSettings;

@@ -48,8 +48,6 @@ pub(crate) struct Round {
     pub(crate) repeated: BTreeMap<LedgerId, RangeSet>,
     /// Something was left for the next round.
     pub(crate) has_more: bool,
-    /// A ledger was left out, because other nodes might not understand that its entries are pruned.
-    pub(crate) needs_pruning: bool,
 }
 
 /// `urgent` footage goes first, and then the newest. `uploaded` is in packs already.
@@ -60,7 +58,6 @@ pub(crate) fn plan(
     urgent: &BTreeMap<LedgerId, RangeSet>,
     uploaded: &BTreeMap<LedgerId, RangeSet>,
     limits: FootageLimits,
-    is_pruning_allowed: bool,
 ) -> Result<Round> {
     let mut ledgers = archive.map_site_ledgers(site, |ledger, record| {
         record.has_unstored().then(|| (ledger.clone(), record.clone()))
@@ -83,10 +80,6 @@ pub(crate) fn plan(
             break;
         }
         let update = archive.unstored_update((&ledger, &record), me, share)?;
-        if update.needs_pruning() && !is_pruning_allowed {
-            round.needs_pruning = true;
-            continue;
-        }
         entry_bytes += update.entries.iter().map(bytes::Bytes::len).sum::<usize>();
         entry_bytes += update.receipts.iter().map(prost::Message::encoded_len).sum::<usize>();
         entry_bytes += update.pruned.as_ref().map_or(0, |pruned| pruned.extents.len());

@@ -1,7 +1,7 @@
 //! One node's way to the store. What it does is in `upload`, `follow`, `summary` and `read`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -19,7 +19,6 @@ use wire::{LedgerId, SiteId, UnixMicros};
 
 use crate::bucket::Bucket;
 use crate::error::StoreError;
-use crate::index_encoding::IndexEncoding;
 use crate::keys::Keyring;
 use crate::loading::Loading;
 use crate::name_times::NameTimes;
@@ -59,15 +58,12 @@ pub(crate) struct Shared {
     pub(crate) runtime: tokio::runtime::Handle,
     pub(crate) window: UploadWindow,
     pub(crate) loading: Loading,
-    /// What the marker allowed when it was last read.
-    index_encoding: Mutex<IndexEncoding>,
     pub(crate) recent: Mutex<RecentSegments>,
     pub(crate) suspects: broadcast::Sender<(LedgerId, PackId)>,
     keyring: RwLock<Arc<Keyring>>,
     sites: Mutex<BTreeMap<SiteId, Arc<SiteState>>>,
     published: broadcast::Sender<(SiteId, String)>,
     pub(crate) name_times: Mutex<NameTimes>,
-    is_pruning_allowed: AtomicBool,
     pub(crate) kept_until: OnceLock<Box<KeptUntil>>,
     pub(crate) other_copies: OnceLock<Box<OtherCopies>>,
     /// The last segment that was asked of the store couldn't be read.
@@ -91,14 +87,12 @@ impl Store {
             runtime: tokio::runtime::Handle::current(),
             window: UploadWindow::default(),
             loading: Loading::default(),
-            index_encoding: Mutex::new(IndexEncoding::Plain),
             recent: Mutex::default(),
             suspects: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
             keyring: RwLock::new(Arc::new(keyring)),
             sites: Mutex::default(),
             published: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
             name_times: Mutex::new(NameTimes::new(wire::clock::wall_and_boot_time())),
-            is_pruning_allowed: AtomicBool::new(false),
             kept_until: OnceLock::new(),
             other_copies: OnceLock::new(),
             fails_to_read: AtomicBool::new(false),
@@ -144,16 +138,6 @@ impl Store {
         self.0.kept_until.get_or_init(|| Box::new(kept_until));
     }
 
-    /// No node that doesn't understand pruned entries and summaries can be a member any more. Until then, whatever would write them
-    /// fails with [`StoreError::OutdatedNodes`].
-    pub fn allow_pruning(&self) {
-        self.0.is_pruning_allowed.store(true, Ordering::Release);
-    }
-
-    pub(crate) fn require_pruning(&self) -> Result<(), StoreError> {
-        self.0.is_pruning_allowed.load(Ordering::Acquire).then_some(()).ok_or(StoreError::OutdatedNodes)
-    }
-
     /// Without a summary, one that skips nothing.
     pub(crate) fn summary_in_force(&self, site: &SiteId) -> Result<AppliedSummary, StoreError> {
         let pending = self.site(site).following.lock().summary.clone();
@@ -166,14 +150,7 @@ impl Store {
     /// Fails unless the store is there, and is this hub's.
     pub async fn check_marker(&self) -> Result<(), StoreError> {
         let keyring = self.keyring();
-        let encoding = self.bucket().check_marker_of(keyring.installation(), keyring.generation()).await?;
-        *self.0.index_encoding.lock() = encoding;
-        Ok(())
-    }
-
-    /// How this node writes index objects and summaries, which is what the marker allowed when it was last read.
-    pub fn index_encoding(&self) -> IndexEncoding {
-        *self.0.index_encoding.lock()
+        self.bucket().check_marker_of(keyring.installation(), keyring.generation()).await
     }
 
     pub fn pack_name(&self, site: &SiteId, id: PackId) -> String {
@@ -241,8 +218,9 @@ impl Store {
         name: &str,
         object: IndexObject,
     ) -> Result<IndexObject, StoreError> {
-        let (keyring, encoding, sealed_as) = (self.keyring(), self.index_encoding(), name.to_owned());
-        let seal = move || Ok((keyring.seal_object(&sealed_as, &object.to_content(encoding)), object));
+        let keyring = self.keyring();
+        let sealed_as = name.to_owned();
+        let seal = move || Ok((keyring.seal_object(&sealed_as, &object.to_content()), object));
         let (sealed, object) = off_runtime(seal).await?;
         self.bucket().put(name, sealed.into()).await.map(|()| object)
     }
@@ -254,9 +232,6 @@ impl Store {
         ledgers: Vec<LedgerUpdate>,
         replaces: String,
     ) -> Result<(), StoreError> {
-        if ledgers.iter().any(LedgerUpdate::needs_pruning) {
-            self.require_pruning()?;
-        }
         let at = self.0.name_times.lock().next(wire::clock::wall_and_boot_time());
         // However slow the clock is, nobody must skip the object.
         let (keyring, earliest) = (self.keyring(), midnight(self.summary_in_force(site)?.until_day));

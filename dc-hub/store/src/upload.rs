@@ -41,16 +41,15 @@ impl Store {
             let seqs = in_packs.entry(ledger.clone()).or_default();
             *seqs = seqs.union(&pack.seqs());
         }
-        let (planned, is_allowed) = (site.clone(), self.require_pruning().is_ok());
+        let planned = site.clone();
         let urgent = state.urgent.lock().clone();
         let limits = FootageLimits::new(self.0.window.size(), self.0.window.free_bytes());
         let plan = move |archive: &VaultArchive, me: &str| {
-            round::plan(archive, &planned, me, &urgent, &in_packs, limits, is_allowed)
+            round::plan(archive, &planned, me, &urgent, &in_packs, limits)
         };
-        let Round { mut updates, packs, repeated, has_more, needs_pruning } = self.in_archive(plan).await?;
-        let left_out = if needs_pruning { Err(StoreError::OutdatedNodes) } else { Ok(()) };
+        let Round { mut updates, packs, repeated, has_more } = self.in_archive(plan).await?;
         if updates.is_empty() {
-            return left_out.map(|()| Uploaded::All);
+            return Ok(Uploaded::All);
         }
         self.check_marker().await.inspect_err(|error| forget_if_absent(error, &mut uploaded))?;
         let (before, planned) =
@@ -76,7 +75,7 @@ impl Store {
         let published = self.put_index_object(site, updates, String::new()).await;
         published.inspect_err(|error| forget_if_absent(error, &mut uploaded))?;
         uploaded.clear();
-        failure.and(left_out).map(|()| if is_whole { Uploaded::All } else { Uploaded::Part })
+        failure.map(|()| if is_whole { Uploaded::All } else { Uploaded::Part })
     }
 
     /// Begins no further packs after an error.

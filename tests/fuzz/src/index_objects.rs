@@ -2,7 +2,7 @@
 
 use archive::fixtures::{gap, ledger, segment, site};
 use archive::{ArchiveError, LedgerUpdate, Pack, PackId, PackLoss, PackedSegment, VaultArchive, VaultChange};
-use store::{IndexEncoding, IndexObject};
+use store::IndexObject;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
@@ -11,7 +11,7 @@ use wire::{RangeSet, UnixMicros};
 /// Whatever can be read is the same after it was compressed.
 pub(crate) fn unpack(input: &[u8]) -> bool {
     let Ok(object) = IndexObject::from_content(input.to_vec()) else { return false };
-    assert_eq!(IndexObject::from_content(object.to_content(IndexEncoding::Compressed)), Ok(object));
+    assert_eq!(IndexObject::from_content(object.to_content()), Ok(object));
     true
 }
 
@@ -57,6 +57,8 @@ pub(crate) fn seeds() -> Vec<(String, Vec<u8>)> {
         },
     ];
     let object = IndexObject { ledgers, ..IndexObject::default() };
-    let encodings = [("made", IndexEncoding::Plain), ("compressed", IndexEncoding::Compressed)];
-    encodings.map(|(name, encoding)| (name.to_owned(), object.to_content(encoding))).into()
+    vec![
+        ("made".to_owned(), prost::Message::encode_to_vec(&object)),
+        ("compressed".to_owned(), object.to_content()),
+    ]
 }

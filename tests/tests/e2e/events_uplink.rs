@@ -137,7 +137,6 @@ fn one_switch_in_a_profile_starts_motion_and_a_rollback_ends_it() {
         let changes = apply("motion = true\nmotion_masks = [[0, 0, 1, 0.25]]\nreplicate = \"events\"")?;
         ensure!(changes.contains("motion_masks") && changes.contains("events"), "{changes}");
         await_door(json!("events"), &["module:motion"])?;
-        ensure!(scene.rig.hubs[0].get("/control")?["log"]["format"] == 6);
         let rolled_back = scene.holdfast(Side::Hub, 0, &["fleet", "rollback", "--yes"])?;
         ensure!(rolled_back["ok"] == true, "{rolled_back:#}");
         await_door(Value::Null, &[])

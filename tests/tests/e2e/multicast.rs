@@ -9,7 +9,7 @@ use holdfast_tests::account::{open, stop_and_verify, stop_and_verify_merged};
 use holdfast_tests::player::Player;
 use holdfast_tests::scene::{CAMERA_SPEC, PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
 use media::VideoCodec;
-use serde_json::{Value, json};
+use serde_json::Value;
 use testbed::oracle;
 use testbed::rig::{
     CAMERA_PORT, CameraPlan, GatewayLine, Lan, Pair, PairPlan, Process, SiteSpec, eventually, wait_until,
@@ -310,10 +310,6 @@ fn multicast_is_switched_on_and_off_at_the_hub() {
         ensure!(requests("Start") == 0, "a trial has changed the camera");
         at_hub(&add_door)?;
         await_status(scene, "door", |status| is_received(status) && status["outlasts_recorder"] == true)?;
-        ensure!(
-            scene.rig.hubs[0].get("/control")?["log"]["format"] == json!(8),
-            "the log has another format"
-        );
         let other_stream = format!("{}?stream=third", file_path("door"));
         for (path, cause) in [(other_stream, "no stream `third`"), (file_path("yard"), "no camera `yard`")] {
             let refusal = scene.rig.hubs[0].download(&path).err().context("there is a file")?;

@@ -22,7 +22,7 @@ use super::incoming::IncomingHandshakes;
 use super::lanes::{self, HubEndpoints, Lane};
 use super::names::{HUB_NAME, hub_dns_names};
 use super::paced_socket::PacedSocket;
-use super::refusal::{explain, is_unknown_protocol};
+use super::refusal::explain;
 use super::runtime::QuicHandle;
 use super::settings::TransportSettings;
 use super::tcp::HubTcpListener;
@@ -58,13 +58,6 @@ pub enum ConnectError {
     /// The attempt could not be started.
     #[error("hub {address} can't be dialled: {source}")]
     Dial { address: SocketAddr, source: quinn::ConnectError },
-}
-
-impl ConnectError {
-    /// The other side answered, but doesn't know the protocol: it is of an earlier release, or another service.
-    pub fn is_unknown_protocol(&self) -> bool {
-        matches!(self, Self::Handshake { source, .. } if is_unknown_protocol(source))
-    }
 }
 
 /// How many ports a hub tries that lets the kernel choose one.

@@ -33,11 +33,6 @@ pub fn explain(error: &ConnectionError) -> String {
     }
 }
 
-pub(super) fn is_unknown_protocol(error: &ConnectionError) -> bool {
-    let unknown = u8::from(AlertDescription::NoApplicationProtocol);
-    matches!(error, ConnectionError::ConnectionClosed(close) if alert(close.error_code.into()) == Some(unknown))
-}
-
 /// The TLS alert in a QUIC error code (RFC 9001, 4.8).
 fn alert(code: u64) -> Option<u8> {
     code.checked_sub(0x100).and_then(|alert| u8::try_from(alert).ok())

@@ -108,7 +108,7 @@ fn of_event(alerted: &AlertedEvent) -> Paragraph<'_> {
 
 fn of_item(event: AlertEvent, item: &AlertItem) -> Paragraph<'_> {
     let state = if event == AlertEvent::Over { word(event) } else { word(item.severity) };
-    // A node of 4acab18f announces no text.
+    // A message that 0.3.0 has left in the control log has no text.
     let text = if item.text.is_empty() { &item.message } else { &item.text };
     let since = time_at(item.since_us, &item.place);
     let when = match item.until_us {

@@ -11,7 +11,6 @@ use wire::text::{excerpt, format_error_chain};
 
 use super::Issuers;
 use crate::relay::call;
-use crate::sharing;
 
 call!(NEW_KEY = "issuers.new-key": () => IssuerSigningRequest);
 // The question is the certificate, in PEM format.
@@ -57,9 +56,7 @@ impl Issuers {
     async fn install_here(self: &Arc<Self>, certificate: &str) -> Result<IssuerId> {
         let issuer = self.own.complete(certificate, &self.config.now().identity)?;
         let (id, issuers) = (issuer.id, self.clone());
-        if sharing::is_needed(&self.log) {
-            self.report_one(Some(id)).await?;
-        }
+        self.report_one(Some(id)).await?;
         tokio::task::spawn_blocking(move || issuers.own.install(&issuer)).await??;
         self.look_at_own();
         tracing::info!(issuer = %id, "this node was granted an issuer");

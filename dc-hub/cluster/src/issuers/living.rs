@@ -58,12 +58,6 @@ impl Issuers {
                     reasons.push(format!("{} has an issuer, but is down", member.name))
                 }
                 (NodeReach::Down { .. }, None) => reasons.push(format!("{} is down", member.name)),
-                (NodeReach::Outdated, _) => {
-                    reasons.push(format!(
-                        "{} runs an earlier version, and signs only if it is asked itself",
-                        member.name
-                    ));
-                }
                 _ => {}
             }
         }
@@ -120,7 +114,7 @@ impl Issuers {
                 (NodeReach::Down { .. }, Some(true)) => status.down.push(member.name.clone()),
                 (NodeReach::Down { .. }, _) | (NodeReach::Up, Some(false)) => {}
                 (NodeReach::Up, Some(true)) => status.living.push(member.name.clone()),
-                (NodeReach::Up, None) | (NodeReach::Outdated, _) => is_certain = false,
+                (NodeReach::Up, None) => is_certain = false,
             }
         }
         // An installation by `holdfast init` needs none until a machine joins with a token.

@@ -83,7 +83,7 @@ impl Issuers {
             Box::pin(issuers.watch_nodes())
         });
         workers.keep_running("sharing of issuers", issuers.clone(), |issuers, worker| {
-            Box::pin(sharing::repeat(&issuers.log, worker, || issuers.report()))
+            Box::pin(sharing::repeat(worker, || issuers.report()))
         });
         workers.keep_running(
             "keys of the hub's machines",

@@ -7,7 +7,6 @@ use std::time::Duration;
 use api::Outcome;
 use api::joining::IssuerRevocation;
 use api::status::human;
-use control_log::ProposeError;
 use decide::HostId;
 use decide::control::ControlCommand;
 use decide::control::issuers::{HonouredMachines, IssuerCommand};
@@ -116,8 +115,10 @@ impl Issuers {
             |(holder, _)| !matches!(holder, CertificateSubject::Hub(name) if Some(name.as_str()) == stolen),
         );
         let assessed = assess(&in_service, &seen, ids);
-        for issuer in ids {
-            self.commit_revocation(*issuer, &assessed.honoured, stolen, dry_run).await?;
+        if !dry_run {
+            for issuer in ids {
+                self.commit_revocation(*issuer, &assessed.honoured, stolen).await?;
+            }
         }
         let result = IssuerRevocation {
             issuers: ids.iter().map(ToString::to_string).collect(),
@@ -136,19 +137,8 @@ impl Issuers {
         issuer: IssuerId,
         honoured: &HonouredMachines,
         stolen: Option<&str>,
-        dry_run: bool,
     ) -> Result<(), ShareError> {
         let command = ControlCommand::Issuers(IssuerCommand::Revoke { issuer, honoured: honoured.clone() });
-        if dry_run {
-            return match self.log.check_readable(&command).await {
-                Err(ProposeError::OutdatedNodes(nodes))
-                    if nodes.iter().all(|node| Some(node.as_str()) == stolen) =>
-                {
-                    Ok(())
-                }
-                checked => Ok(checked?),
-            };
-        }
         let until = wire::clock::now() + ELECTION_TIMEOUT;
         loop {
             match sharing::tell(&self.log, command.clone()).await {
@@ -169,8 +159,8 @@ impl IssuersOfNode {
 
 fn never_told(node: &str) -> String {
     format!(
-        "The hub doesn't know whether {node} has an issuer. If it has issuer-key.pem, as the first node does, update all \
-         nodes and run `holdfast node revoke-issuer --certificate FILE` with the issuer.pem beside the root's key"
+        "The hub doesn't know whether {node} has an issuer. If it has issuer-key.pem, as the first node does, \
+         run `holdfast node revoke-issuer --certificate FILE` with the issuer.pem beside the root's key"
     )
 }
 

@@ -118,28 +118,22 @@ impl PeerAddress {
         let (quic, egress) = (&tokio::runtime::Handle::current().into(), &Egress::default());
         let dialer = HubDialer { protocol, identity, settings, quic, egress, listening: Some(endpoint) };
         let found = tokio::net::lookup_host(address).await;
-        let failed = |why| DialFailure { why, is_unknown_protocol: false };
         let mut attempts = Vec::new();
-        for address in found.map_err(|error| failed(format!("look up `{address}`: {error}")))? {
+        for address in found.map_err(|error| DialFailure(format!("look up `{address}`: {error}")))? {
             attempts.push(dialer.connect(Some(name), address, timeout));
         }
         match wire::race::race(attempts, wire::race::NEXT_ADDRESS_DELAY).await {
             Ok(dialled) => Ok(dialled.connection),
-            Err(errors) => Err(DialFailure {
-                why: errors.last().map_or_else(|| format!("`{address}` has no address"), ToString::to_string),
-                is_unknown_protocol: errors.iter().any(|error| error.is_unknown_protocol()),
-            }),
+            Err(errors) => Err(DialFailure(
+                errors.last().map_or_else(|| format!("`{address}` has no address"), ToString::to_string),
+            )),
         }
     }
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("{why}")]
-pub struct DialFailure {
-    why: String,
-    /// The node answered, but is of a release without this protocol.
-    pub(super) is_unknown_protocol: bool,
-}
+#[error("{0}")]
+pub struct DialFailure(String);
 
 /// The connections with the other hub nodes. Clones share them.
 #[derive(Clone)]

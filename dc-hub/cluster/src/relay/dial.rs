@@ -105,12 +105,6 @@ impl Links {
                         }
                         self.note_down(node);
                     }
-                    // It can only be updated by a restart.
-                    Err(failure) if failure.is_unknown_protocol => {
-                        self.by_node.lock().insert(node, Err(NodeReach::Outdated));
-                        control.closed().await;
-                        self.note_down(node);
-                    }
                     Err(failure) => tracing::debug!(node = address.name, %failure, "can't connect the relay"),
                 }
             }

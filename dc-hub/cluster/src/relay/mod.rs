@@ -53,8 +53,6 @@ pub enum NodeReach {
     Down {
         since: UnixMicros,
     },
-    /// Running, but of a release without the relay.
-    Outdated,
 }
 
 /// Each names the node.
@@ -64,9 +62,6 @@ pub enum RelayError {
     #[error("{0} is down")]
     Down(String),
     /// Nothing was sent.
-    #[error("{0} runs an earlier version, which can't answer other nodes")]
-    Outdated(String),
-    /// Nothing was sent.
     #[error("{0}")]
     Busy(String),
     /// The node may have acted on the question.
@@ -75,15 +70,6 @@ pub enum RelayError {
     /// The error of the node's handler.
     #[error("{why}")]
     Refused { node: String, why: String },
-}
-
-impl RelayError {
-    pub fn is_unknown_topic(&self) -> bool {
-        match self {
-            Self::Lost { why, .. } => why == WHY_UNKNOWN_TOPIC,
-            other => matches!(other, Self::Outdated(_)),
-        }
-    }
 }
 
 /// A stream to or from another node.
@@ -261,7 +247,7 @@ impl Relay {
                     .await
                     .ok_or_else(|| self.lost(node, "it is starting or stopping")),
                 NodeReach::Up => self.0.transport.ask(node, topic, question).await.map_err(lost),
-                reach => Err(self.unreached(node, reach)),
+                NodeReach::Down { .. } => Err(RelayError::Down(self.label(node))),
             }
         };
         let patience = patience.unwrap_or(if is_here { Duration::MAX } else { ANSWER_TIMEOUT });
@@ -385,22 +371,12 @@ impl Relay {
     }
 
     fn pool(&self, node: NodeId) -> Result<Arc<Pool>, RelayError> {
-        self.0.links.get(node).map_err(|reach| self.unreached(node, reach))
-    }
-
-    fn unreached(&self, node: NodeId, reach: NodeReach) -> RelayError {
-        match reach {
-            NodeReach::Outdated => RelayError::Outdated(self.label(node)),
-            NodeReach::Up | NodeReach::Down { .. } => RelayError::Down(self.label(node)),
-        }
+        self.0.links.get(node).map_err(|_| RelayError::Down(self.label(node)))
     }
 
     /// Since when another node is down, or was if it has only just come back. The earliest time stands for this node's start.
     pub fn lost_at(&self, node: NodeId, back_within: Duration) -> Option<UnixMicros> {
-        self.0
-            .links
-            .lost_at(node, back_within)
-            .filter(|_| node != self.0.me && self.reach(node) != NodeReach::Outdated)
+        self.0.links.lost_at(node, back_within).filter(|_| node != self.0.me)
     }
 
     /// Its name, or its number if it isn't a member.

@@ -52,13 +52,13 @@ impl Judge {
     }
 
     fn heard(&self, boot_us: u64) -> Heard {
-        let (me, mut voters) = (self.relay.me(), self.log.state().membership().voters());
+        let me = self.relay.me();
+        let voters = self.log.state().membership().voters();
         let mut state = self.clock.0.state.lock();
         state.sites.retain(|_, (clock, _)| clock.age_us(boot_us) < SITE_HEARD_FOR_US);
         let mut nodes = state.nodes.clone();
         nodes.retain(|_, node| node.machine.age_us(boot_us) < NODE_HEARD_FOR_US);
         let is_founded = !voters.is_empty();
-        voters.retain(|node| !state.outdated.contains(node));
         Heard {
             voters: if is_founded { voters.len() } else { self.configured },
             is_voter: voters.contains(&me) || !is_founded,

@@ -4,7 +4,7 @@
 mod judge;
 mod reference;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,8 +89,6 @@ struct State {
     /// When the clock guard read `own.machine_us`, by the clock since boot.
     looked_boot_us: u64,
     nodes: BTreeMap<NodeId, HeardNode>,
-    /// Of a release that tells no clock. They can't count as voters, or an update would stop all retention.
-    outdated: BTreeSet<NodeId>,
     /// With `true` if the clock is earlier than the site's certificate, as after a boot without a battery.
     sites: BTreeMap<SiteId, (Estimate, bool)>,
     store: Option<Estimate>,
@@ -178,11 +176,11 @@ impl NodeClock {
         self.0.state.lock().is_alone
     }
 
-    /// When another node last answered, by the clock since boot. One of a release that tells no clock always has.
+    /// When another node last answered, by the clock since boot.
     pub fn answered_at(&self, node: NodeId) -> Option<u64> {
-        let (state, now) = (self.0.state.lock(), clock::boot_us());
-        let heard = state.nodes.get(&node).map(|heard| now - heard.machine.age_us(now));
-        heard.or(state.outdated.contains(&node).then_some(now))
+        let state = self.0.state.lock();
+        let now = clock::boot_us();
+        state.nodes.get(&node).map(|heard| now - heard.machine.age_us(now))
     }
 
     pub fn wrong_clocks_s(&self) -> BTreeMap<String, f64> {
@@ -191,24 +189,17 @@ impl NodeClock {
 
     async fn ask(&self, relay: &Relay, node: NodeId) {
         let asked_boot_us = clock::boot_us();
-        let answer = relay.ask(node, CLOCK, &()).await;
-        let (answered_boot_us, mut state) = (clock::boot_us(), self.0.state.lock());
+        let Ok(said) = relay.ask(node, CLOCK, &()).await else { return };
+        let answered_boot_us = clock::boot_us();
+        let mut state = self.0.state.lock();
         let before = state.nodes.get(&node).copied();
-        match answer {
-            Ok(said) => {
-                let estimate = |time: UnixMicros, before| {
-                    let hub = time.clamp_to_plausible();
-                    Estimate::new(&ClockSyncSample { asked_boot_us, answered_boot_us, hub }, before)
-                };
-                let machine = estimate(said.machine_us, before.map(|before| before.machine));
-                let time = estimate(said.time_us, before.map(|before| before.time));
-                state.nodes.insert(node, HeardNode { machine, time, said });
-                state.outdated.remove(&node);
-            }
-            // A node that is stopping knows no topic either.
-            Err(error) if error.is_unknown_topic() && before.is_none() => drop(state.outdated.insert(node)),
-            Err(_) => {}
-        }
+        let estimate = |time: UnixMicros, before| {
+            let hub = time.clamp_to_plausible();
+            Estimate::new(&ClockSyncSample { asked_boot_us, answered_boot_us, hub }, before)
+        };
+        let machine = estimate(said.machine_us, before.map(|before| before.machine));
+        let time = estimate(said.time_us, before.map(|before| before.time));
+        state.nodes.insert(node, HeardNode { machine, time, said });
     }
 }
 

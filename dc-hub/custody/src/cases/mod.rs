@@ -223,7 +223,7 @@ impl Cases {
                 NodeReach::Down { since } if wire::clock::wall().since(since) >= LONG_DOWN => {
                     Presence::LongDown
                 }
-                NodeReach::Down { .. } | NodeReach::Outdated => Presence::Down,
+                NodeReach::Down { .. } => Presence::Down,
             };
             (id, Node { is_full: full.contains(&id), is_draining: state.is_draining(id), presence })
         };

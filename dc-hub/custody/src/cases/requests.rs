@@ -96,8 +96,8 @@ impl HubCases for Cases {
     }
 
     fn shorten_after(&self) -> Duration {
-        let own = own_wait::unagreed(&self.log, &self.storage.config());
-        own.filter(|_| own_wait::can_be_told(&self.log)).unwrap_or_else(|| self.log.state().shorten_after())
+        own_wait::unagreed(&self.log, &self.storage.config())
+            .unwrap_or_else(|| self.log.state().shorten_after())
     }
 
     fn deletion_permit(&self) -> Option<DeletionPermit> {
@@ -128,9 +128,6 @@ impl HubCases for Cases {
 
     fn adopt(&self, case: OwnCase) -> BoxFuture<'_, bool> {
         Box::pin(async move {
-            if !self.takes_cases() {
-                return false;
-            }
             let failure = self.take(&case).await.err().map(|error| format!("{error:#}"));
             let is_taken = failure.is_none();
             if !is_taken {

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use anyhow::ensure;
 use api::footage::JobState;
 use cluster::sharing::{self, ShareError};
+use decide::control::ControlState;
 use decide::control::cases::{CaseCommand, CaseId, CaseRecord};
-use decide::control::{ControlState, LogFormat};
 use serve::OwnCase;
 use service::workers::Worker;
 use wire::permit::DeletionPermit;
@@ -24,12 +23,12 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// After the log has refused a case.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Cases of release 4acab18f, and those that were made while the log couldn't take them.
+/// Moves finished cases from this node's file into the log. A case stays in the file for as long as the log doesn't take it.
 pub(super) async fn take_over(cases: &Cases, worker: &Worker) {
     loop {
         let done = || cases.exports.own_cases().into_iter().filter(|own| own.job.state == JobState::Done);
         let mut pause = INTERVAL;
-        for id in Vec::from_iter(done().map(|own| own.job.id).filter(|_| cases.takes_cases())) {
+        for id in Vec::from_iter(done().map(|own| own.job.id)) {
             let _alone = cases.exports.pause_changes().await;
             let Some(own) = done().find(|own| own.job.id == id) else { continue };
             let taken = async {
@@ -51,19 +50,9 @@ pub(super) async fn take_over(cases: &Cases, worker: &Worker) {
 }
 
 impl Cases {
-    /// A single node without a store gains nothing, and its log stays readable for earlier releases.
-    pub(super) fn takes_cases(&self) -> bool {
-        let has_store = self.storage.keeping().has_store();
-        self.log.state().format() >= LogFormat::CASES || has_store || self.relay.members().len() > 1
-    }
-
     /// The caller keeps requests from changing the case meanwhile.
     pub(super) async fn take(&self, own: &OwnCase) -> anyhow::Result<()> {
         let (state, id) = (self.log.state(), &own.job.id);
-        ensure!(
-            state.format() >= LogFormat::CASES || self.log.do_all_members_read(LogFormat::CASES),
-            "the hub takes cases over once all its nodes are updated"
-        );
         if state.cases().get(id).is_none() {
             state.cases().check_room(0)?;
         }

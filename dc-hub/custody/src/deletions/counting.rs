@@ -27,9 +27,10 @@ impl Reading {
 }
 
 impl Deletions {
-    /// This node's wait, if that is longer than the hub's and the log can't take it.
+    /// This node's wait, if that is longer than the hub's and the log has no leader to take it.
     pub fn unagreed_wait(&self) -> Option<Duration> {
-        own_wait::unagreed(&self.log, &self.config.now()).filter(|_| !own_wait::can_be_told(&self.log))
+        own_wait::unagreed(&self.log, &self.config.now())
+            .filter(|_| self.log.leadership().borrow().leader.is_none())
     }
 
     pub(super) async fn keep_telling(&self, worker: &Worker) {

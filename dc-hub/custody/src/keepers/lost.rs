@@ -9,7 +9,7 @@ use cluster::facts::keep_asking;
 use cluster::relay::call;
 use decide::NodeId;
 use decide::control::losses::{DiskReport, ForgottenTime, LOST_RUNS_MAX, LossCommand, NodeLoss};
-use decide::control::{ControlCommand, ControlState, FootagePeriod, LogFormat, SiteRecord};
+use decide::control::{ControlCommand, ControlState, FootagePeriod, SiteRecord};
 use serde::{Deserialize, Serialize};
 use service::workers::Worker;
 use timeline::coverage::{Losses, LostPeriod};
@@ -121,13 +121,10 @@ pub(super) async fn run(keepers: &Keepers) {
     );
 }
 
-/// A report stays until the next one, so it also reaches a log that has had no majority, or a node of an earlier release.
+/// A report stays until the next one, so it also reaches a log that has had no majority.
 pub(super) async fn enter_reports(keepers: &Keepers, worker: &Worker) {
     loop {
         worker.rest(TICK).await;
-        if !keepers.can_note_losses() {
-            continue;
-        }
         for (site, report) in keepers.news_for_the_log() {
             let command = LossCommand::Disk { site, keeper: keepers.me, report };
             if !keepers.propose(ControlCommand::Losses(command)).await {
@@ -155,10 +152,6 @@ impl Keepers {
     /// What the site had when it last connected to this node. `None` if it hasn't since this node started.
     pub(crate) fn disk_of(&self, site: &SiteId) -> Option<Arc<DiskContents>> {
         self.site_disks.lock().get(site).cloned()
-    }
-
-    fn can_note_losses(&self) -> bool {
-        self.log.state().format() >= LogFormat::LOSSES || self.log.do_all_members_read(LogFormat::LOSSES)
     }
 
     /// The reports that would change the log. Those that are out of date are dropped.
@@ -218,7 +211,6 @@ impl Keepers {
             let command = ControlCommand::Losses(LossCommand::Node { node, sites: sites.clone() });
             match cluster::sharing::tell(&self.log, command).await {
                 Ok(()) => return true,
-                Err(_) if !self.can_note_losses() => break,
                 Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
             }
         }

@@ -7,7 +7,7 @@ use cluster::boot;
 use cluster::facts::keep_asking;
 use cluster::relay::call;
 use decide::NodeId;
-use decide::control::{ControlCommand, ControlState, LogFormat, MoveReason};
+use decide::control::{ControlCommand, ControlState, MoveReason};
 use decide::moves::{ASK_INTERVAL, IndexState, NodeFitness, ReadSites};
 use service::workers::Worker;
 use wire::{SiteId, UnixMicros};
@@ -44,7 +44,6 @@ pub(super) async fn watch(keepers: &Keepers) {
     keep_asking(ASK_INTERVAL, nodes, ask).await;
 }
 
-/// A node of an earlier release doesn't answer, so it gets sites only once it has read all.
 pub(super) async fn watch_loading(keepers: &Keepers) {
     let nodes = || {
         let state = keepers.log.state();
@@ -72,10 +71,6 @@ pub(super) async fn without_store(keepers: &Keepers, worker: &Worker) {
     keepers.log.wait_for(|state| state.full_voters().count() > 1).await;
     let propose = async {
         while let Some(state) = next_turn(keepers, worker).await {
-            // A node of an earlier release would have the sites send all their footage again.
-            if state.format() < LogFormat::DOMAINS && !keepers.log.do_all_members_read(LogFormat::DOMAINS) {
-                continue;
-            }
             let failed = keepers.watch.lock().failed_keeper(&state);
             let command = match failed {
                 Some((node, reason)) => keepers.moves_off(&state, node, reason).await,

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use cluster::relay::{RelayError, call};
+use cluster::relay::call;
 use decide::NodeId;
 use decide::control::{ControlCommand, ControlState, HostKind, MoveReason, SiteRecord, SiteSpec, VaultMove};
 use service::workers::Worker;
@@ -15,7 +15,7 @@ use super::{ANSWER_TIMEOUT, Keepers, NOT_COMMITTED};
 call!(pub(super) FREE_BYTES = "keepers/free-bytes": () => u64, within ANSWER_TIMEOUT);
 call!(pub(super) SITES_MAX = "keepers/sites-max": () => usize, within ANSWER_TIMEOUT);
 
-/// One node chooses, so that two don't choose differently. After this time a second may: the first may be of an earlier release.
+/// One node chooses, so that two don't choose differently. After this time a second may: the first may hang.
 const SECOND_CHOOSER_AFTER: Duration = Duration::from_secs(2);
 /// How long a site's session waits for a keeper. After that the site uploads to the node that it has called.
 const SESSION_WAIT: Duration = Duration::from_secs(3);
@@ -27,7 +27,7 @@ const FREE_BYTES_VALID: Duration = Duration::from_secs(1);
 /// What the nodes that are up have said.
 struct Offers {
     free_bytes: BTreeMap<NodeId, u64>,
-    /// Nodes of release 4acab18f don't say.
+    /// A node whose answer was lost is missing.
     sites_max: BTreeMap<NodeId, usize>,
 }
 
@@ -182,14 +182,8 @@ impl Keepers {
             self.relay.ask_all(nodes.clone(), FREE_BYTES, &()),
             self.relay.ask_all(nodes, SITES_MAX, &()),
         );
-        let own = answers.get(&self.me).and_then(|own| own.clone().ok());
-        let of_living = |(node, answer)| match answer {
-            // It keeps sites as well as any other, so only its load counts.
-            Err(RelayError::Outdated(_)) => Some((node, own?)),
-            answer => Some((node, answer.ok()?)),
-        };
         Offers {
-            free_bytes: answers.into_iter().filter_map(of_living).collect(),
+            free_bytes: answers.into_iter().filter_map(|(node, bytes)| Some((node, bytes.ok()?))).collect(),
             sites_max: sites_max.into_iter().filter_map(|(node, max)| Some((node, max.ok()?))).collect(),
         }
     }
@@ -205,7 +199,6 @@ impl Keepers {
             Some(from) if known.revoked || state.keeper_of(known).is_some() => {
                 ControlCommand::MoveVault { site, from, to: keeper }
             }
-            // Also possible while nodes of an earlier release are members.
             _ => ControlCommand::SetVault { site, node: keeper },
         };
         if known.vault.is_none() {

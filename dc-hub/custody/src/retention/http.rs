@@ -15,7 +15,7 @@ use control_log::ControlLog;
 use decide::control::fleet::Profile;
 use decide::control::retention::{RETENTION_CHANGES_MAX, RetentionChange, RetentionScope};
 use decide::control::storage::NodeRetention;
-use decide::control::{CommandRefusal, ControlCommand, ControlState, LogFormat, LogPosition};
+use decide::control::{CommandRefusal, ControlCommand, ControlState, LogPosition};
 use decide::{CameraId, SiteId};
 use serve::{ApiError, AuditDetails, ErrorKind, Reach, needs};
 use tokio::sync::Semaphore;
@@ -85,9 +85,7 @@ async fn change_retention(
     }
     let mut changes = asked.rules.iter().map(rules::change).collect::<Result<Vec<_>, _>>()?;
     let state = api.log.state();
-    if state.fleet().copied_default_age().is_some()
-        && api.log.do_all_members_read(LogFormat::INHERITED_RETENTION)
-    {
+    if state.fleet().copied_default_age().is_some() {
         let present = state.retention_rules().default;
         // A request that changes only the size repeats the age, without asking for it.
         let states_default = |change: &&mut RetentionChange| {

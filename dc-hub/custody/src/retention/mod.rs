@@ -19,7 +19,7 @@ use cluster::config::RunningConfig;
 use cluster::sharing::{self, ShareError};
 use control_log::ControlLog;
 use decide::control::storage::{NodeRetention, StorageCommand};
-use decide::control::{ControlCommand, ControlState, LogFormat};
+use decide::control::{ControlCommand, ControlState};
 use decide::{CameraId, SiteId};
 use retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use retention::{OwedLedgers, PRUNING_MARGIN, PruningRules};
@@ -47,7 +47,7 @@ impl HubRetention {
         workers.keep_running(
             "sharing of retention",
             (self.clone(), log.clone()),
-            |(retention, log), worker| Box::pin(sharing::repeat(log, worker, || retention.tell(log))),
+            |(retention, log), worker| Box::pin(sharing::repeat(worker, || retention.tell(log))),
         );
     }
 
@@ -117,15 +117,11 @@ impl HubRetention {
             cameras.extend(retention.cameras.iter().map(|(camera, keep)| (key(camera), policy(*keep))));
         }
         let policy = policy(default);
-        let pruning = self.log.get().and_then(|log| self.pruning(log, &state));
+        let pruning = self.log.get().map(|_| self.pruning(&state));
         DeletionRules { policy, cameras, spared_for: default.age_min, pruning, ..DeletionRules::default() }
     }
 
-    /// `None` until every node could take a pruned ledger.
-    fn pruning(&self, log: &ControlLog, state: &ControlState) -> Option<PruningRules> {
-        if state.format() < LogFormat::PRUNING && !log.do_all_members_read(LogFormat::PRUNING) {
-            return None;
-        }
+    fn pruning(&self, state: &ControlState) -> PruningRules {
         let (me, has_store) = (self.config.now().control.node, self.has_store());
         // With a store, no keeper acknowledges what this node writes: its entries wait for the store instead.
         let kept_by_others = state
@@ -133,7 +129,7 @@ impl HubRetention {
             .iter()
             .filter(|(_, site)| !has_store && site.vault.is_some_and(|keeper| keeper != me));
         let owed = OwedLedgers::WrittenFor(kept_by_others.map(|(name, _)| name.clone()).collect());
-        Some(PruningRules { margin: PRUNING_MARGIN, owed })
+        PruningRules { margin: PRUNING_MARGIN, owed }
     }
 }
 

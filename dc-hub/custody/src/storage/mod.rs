@@ -20,7 +20,6 @@
 
 pub mod backups;
 pub mod clock;
-mod compression;
 mod doubt;
 mod following;
 mod keeping;
@@ -31,6 +30,7 @@ mod passes;
 mod progress;
 mod protection;
 mod schedule;
+mod store_format;
 pub mod upkeep;
 mod uploads;
 
@@ -42,8 +42,6 @@ use cluster::NodeContext;
 use cluster::config::{HubConfig, RunningConfig};
 use cluster::relay::Relay;
 use control_log::ControlLog;
-use decide::control::storage::StorageCommand;
-use decide::control::{ControlCommand, LogFormat};
 use parking_lot::Mutex;
 use store::{Bucket, Store, StoreError, StoreSettings};
 use tokio::sync::{Notify, watch};
@@ -118,7 +116,7 @@ impl Storage {
             |(storage, announced), worker| Box::pin(following::run(storage, announced, worker)),
         );
         workers.keep_running("format of the object store", storage.clone(), |storage, worker| {
-            Box::pin(compression::run(storage, worker))
+            Box::pin(store_format::run(storage, worker))
         });
         workers.keep_running("locks in the object store", storage.clone(), |storage, worker| {
             Box::pin(protection::run(storage, worker))
@@ -154,30 +152,6 @@ impl Storage {
     pub fn upload_now(&self, site: &SiteId) {
         self.shared.schedule.lock().hurry(site);
         self.shared.uploads_due.notify_one();
-    }
-
-    /// Repeats `write` if it needs a later format of the control log, and every member reads that. Raising the format keeps out nodes that
-    /// would misread the store.
-    async fn with_pruning<T, F>(&self, store: &Store, write: impl Fn() -> F) -> Result<T, StoreError>
-    where
-        F: Future<Output = Result<T, StoreError>>,
-    {
-        let format = LogFormat::PRUNING;
-        match write().await {
-            Err(StoreError::OutdatedNodes) => {}
-            done => return done,
-        }
-        if self.log.state().format() < format {
-            if !self.log.do_all_members_read(format) {
-                return Err(StoreError::OutdatedNodes);
-            }
-            let raised = self.log.propose(ControlCommand::Storage(StorageCommand::BeginPruning)).await;
-            raised.map_err(|error| {
-                StoreError::Settings(format!("can't raise the control log's format: {error}"))
-            })?;
-        }
-        store.allow_pruning();
-        write().await
     }
 
     /// Also those that are revoked or removed.

@@ -1,6 +1,6 @@
 //! Applies the store's rules to the vault as soon as the control log has a store, and opens it with this node's keys.
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use archive::{CacheLimits, VaultChange};
 use decide::control::{LogFormat, NodeRole};
 use service::workers::Worker;
@@ -16,9 +16,6 @@ pub(super) async fn run(storage: &Storage, open_bucket: &OpenBucket, worker: &Wo
         if state.store().is_some() && storage.config.now().control.role == NodeRole::Full {
             let is_open = opened_with.as_ref() == state.store();
             let opened = open(storage, open_bucket, is_open).await.map_err(|error| format!("{error:#}"));
-            if let Some(store) = storage.store().filter(|_| state.format() >= LogFormat::PRUNING) {
-                store.allow_pruning();
-            }
             opened_with = state.store().cloned().filter(|_| opened.is_ok());
             let is_news =
                 Failure::note(&mut storage.shared.unopened.lock(), opened.clone(), wire::clock::wall());
@@ -57,6 +54,11 @@ async fn open(storage: &Storage, open_bucket: &OpenBucket, has_keys: bool) -> an
     if has_keys {
         return Ok(());
     }
+    // Until then the other members may be ones that this node refuses, and that would take its objects for damaged.
+    ensure!(
+        storage.log.state().format() >= LogFormat::BASELINE,
+        "the control log still has an earlier format: start and update the other nodes"
+    );
     let keyring = keys::open_keyring(&storage.log.state(), config.control.node, &storage.identity);
     let keyring =
         keyring.map_err(anyhow::Error::msg)?.context("this node doesn't have the store's key yet")?;

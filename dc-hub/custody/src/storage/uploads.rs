@@ -5,7 +5,7 @@ use std::time::Duration;
 use archive::{ArchiveReader, LedgerRecord};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use store::{Store, Uploaded};
+use store::Uploaded;
 use vault::Vault;
 use vault::journal::JournaledSegment;
 use wire::{LedgerId, UnixMicros};
@@ -40,10 +40,10 @@ pub(super) async fn run(storage: &Storage) {
             let every = if is_short_of_room { every.min(Duration::from_secs(1)) } else { every };
             let due = schedule.lock().begin(now, every, SITES_AT_ONCE - running.len());
             for site in due {
-                let (storage, store): (Storage, Store) = (storage.clone(), store.clone());
+                let store = store.clone();
                 // Ends with the daemon, between two steps like a crash.
                 running.push(tokio_util::task::AbortOnDropHandle::new(tokio::spawn(async move {
-                    let uploaded = storage.with_pruning(&store, || store.upload_site(&site)).await;
+                    let uploaded = store.upload_site(&site).await;
                     (uploaded, site)
                 })));
             }

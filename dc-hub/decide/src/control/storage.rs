@@ -75,9 +75,9 @@ pub enum StorageCommand {
     CancelFetch {
         id: u64,
     },
-    /// Goes before the first pruned range or summary in the object store. Its only effect is the format that it needs.
+    /// Stored logs have it. It has no effect.
     BeginPruning,
-    /// Goes before the first compressed index object in the object store. Its only effect is the format that it needs.
+    /// Stored logs have it. It has no effect.
     BeginCompression,
 }
 

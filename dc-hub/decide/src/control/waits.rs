@@ -81,7 +81,7 @@ pub enum WaitCommand {
     Count { from: Duration, to: Duration, now: UnixMicros },
     /// Undoes these changes. Those that no longer wait are skipped.
     Cancel { waits: Vec<u64>, by: OperatorName },
-    /// Only raises the log to the format from which on the retention of sites waits too.
+    /// Stored logs have it. It has no effect.
     CoverSites,
 }
 

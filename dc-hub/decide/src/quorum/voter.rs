@@ -3,8 +3,7 @@
 use super::observations::Observations;
 use super::output::{LeaderHint, QuorumAction};
 use super::retry::{ProposalKind, ProposalThrottle};
-use crate::control::{ControlCommand, ControlState, LogFormat, OpenRound, PlannedOutage, SiteRecord};
-use crate::heartbeat::ShutdownNotice;
+use crate::control::{ControlCommand, ControlState, OpenRound, PlannedOutage, SiteRecord};
 use crate::ids::{NodeId, SiteId};
 use crate::time::BootInstant;
 
@@ -20,7 +19,7 @@ pub(super) fn evaluate(
     if site.revoked || !state.membership().contains(me) {
         return;
     }
-    propose_planned_outage((now, state.format()), (name, site), watch, retry, out);
+    propose_planned_outage(now, (name, site), watch, retry, out);
     match &site.round {
         Some(open) => vote((me, now), (name, open), watch, retry, out),
         None => hint(now, (name, site), watch, retry, out),
@@ -98,7 +97,7 @@ fn hint(
 
 /// Records an announced end of the recorder in the log, and removes it when another run is heard.
 fn propose_planned_outage(
-    (now, format): (BootInstant, LogFormat),
+    now: BootInstant,
     (name, site): (&SiteId, &SiteRecord),
     watch: &mut Observations,
     retry: &mut ProposalThrottle,
@@ -110,10 +109,6 @@ fn propose_planned_outage(
         (Some(_), Some(_)) => {
             known.goodbye = None;
             return;
-        }
-        // The takeover must not depend on whether the format can be raised.
-        (Some((origin, ShutdownNotice::Update)), None) if format < LogFormat::UPDATE_NOTICE => {
-            Some(PlannedOutage::Goodbye { origin: *origin, goodbye: ShutdownNotice::Shutdown })
         }
         (Some((origin, bye)), None) => Some(PlannedOutage::Goodbye { origin: *origin, goodbye: *bye }),
         (None, Some(PlannedOutage::Goodbye { origin, .. }))

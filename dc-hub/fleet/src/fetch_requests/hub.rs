@@ -56,7 +56,7 @@ impl HubFetches {
             hub.cancel_here(&fetch).await.map_err(|error| error.to_string())
         });
         node.workers.keep_running("sharing of fetches", hub.clone(), |hub, worker| {
-            Box::pin(sharing::repeat(&hub.log, worker, || hub.exchange()))
+            Box::pin(sharing::repeat(worker, || hub.exchange()))
         });
         hub
     }
@@ -73,7 +73,7 @@ impl HubFetches {
         }
     }
 
-    /// Also takes over what earlier releases have left in the file.
+    /// Also moves into the log whatever only this node's file has.
     async fn exchange(&self) -> Result<(), ShareError> {
         self.follow_log();
         let finished = self.requests.logged.lock().finished.clone();
@@ -113,9 +113,7 @@ impl HubFetches {
 
     /// Moves a new request into the log if that is possible now. Otherwise this node carries it out meanwhile.
     pub(super) async fn share(&self, fetch: FetchRequestRecord) -> Located {
-        if sharing::is_needed(&self.log)
-            && let Err(error) = self.move_into_log(&fetch).await
-        {
+        if let Err(error) = self.move_into_log(&fetch).await {
             tracing::info!(%error, "only this node knows of a new fetch so far");
         }
         match self.log.state().storage().id_of(&for_log(&fetch)) {

@@ -8,10 +8,10 @@ use api::fleet::{FleetChange, FleetPlan};
 use api::pairs::Pair;
 use api::status::{SiteLink, human};
 use axum::{Extension, Json};
+use cluster::NodeContext;
 use cluster::config::RunningConfig;
 use cluster::sharing::{self, ShareError};
 use cluster::sites::SiteRegistry;
-use cluster::{NodeContext, own_wait};
 use control_log::ControlLog;
 use custody::retention::after_the_wait;
 use custody::retention::at_sites::Knowledge;
@@ -20,7 +20,7 @@ use decide::SiteId;
 use decide::control::fleet::{FleetCommand, FleetRefusal, RevisionPart};
 use decide::control::retention::RETENTION_CHANGES_MAX;
 use decide::control::storage::NodeRetention;
-use decide::control::{ControlCommand, ControlState, LogFormat};
+use decide::control::{ControlCommand, ControlState};
 use recorder::recording::camera::own_addresses;
 use serve::{ApiError, AuditDetails, ErrorKind};
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -124,9 +124,7 @@ impl FleetApi {
         }
         partners::check_versions(&state, &planned, |site| self.hub.sites.is_too_old_to_pair(site))
             .map_err(refused)?;
-        if self.log.do_all_members_read(LogFormat::NEW_CAMERAS) {
-            unrecorded::mark(&state, &mut planned, wire::clock::wall());
-        }
+        unrecorded::mark(&state, &mut planned, wire::clock::wall());
         self.name_deletions(&state, &mut planned).await?;
         planned.plan.names = names::of(&state, &planned);
         let Planned { mut plan, parts } = planned;
@@ -191,13 +189,8 @@ impl FleetApi {
 }
 
 async fn commit(log: &ControlLog, parts: Vec<RevisionPart>) -> Result<(), ApiError> {
-    let (count, state) = (parts.len(), log.state());
-    if parts.iter().flat_map(|part| &part.sites).any(|change| state.shortened_by(change).is_some()) {
-        own_wait::cover_sites(log).await?;
-    }
-    let is_history_short = log.do_all_members_read(LogFormat::SHORT_HISTORY);
-    for (done, mut part) in parts.into_iter().enumerate() {
-        part.history_bytes_max = part.history_bytes_max.filter(|_| is_history_short);
+    let count = parts.len();
+    for (done, part) in parts.into_iter().enumerate() {
         let (revision, by, what) = (part.number, part.by.clone(), part.message.clone());
         match sharing::commit(log, ControlCommand::Fleet(Box::new(FleetCommand::Change(part)))).await {
             Ok(_) if done + 1 == count => tracing::info!(revision, by, what, "the fleet has changed"),

@@ -6,12 +6,12 @@ use api::fleet::{ChangeAction, FleetChange, FleetPlan, FleetProfile};
 use api::status::human;
 use catalog::CameraEdit;
 use catalog::settings::ExceptionReason;
+use decide::control::ControlState;
 use decide::control::fleet::HISTORY_BYTES_MAX;
 use decide::control::fleet::{
     CameraChanges, FleetKey, Labels, Profile, RevisionPart, Settings, SiteChange, SitePlan,
 };
 use decide::control::retention::RetentionRule;
-use decide::control::{ControlState, LogFormat};
 use recorder::recording::camera::AddressRange;
 
 use super::cameras::Author;
@@ -318,12 +318,7 @@ impl<'a> Draft<'a> {
         if self.changes.is_empty() {
             parts.clear();
         }
-        // A small hub that could still go back to an earlier release doesn't give that up for it.
-        let history: u64 = self.state.fleet().history().iter().map(|revision| revision.bytes()).sum();
-        let is_large = history + (parts.len() * PART_BYTES_MAX) as u64 > HISTORY_BYTES_MAX / 2;
-        if is_large || self.state.format() >= LogFormat::SHORT_HISTORY {
-            parts.iter_mut().for_each(|part| part.history_bytes_max = Some(HISTORY_BYTES_MAX));
-        }
+        parts.iter_mut().for_each(|part| part.history_bytes_max = Some(HISTORY_BYTES_MAX));
         if let Some(first) = parts.first_mut() {
             first.key = self.state.fleet().key().is_none().then_some(key);
         }

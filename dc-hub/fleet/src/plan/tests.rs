@@ -239,7 +239,6 @@ fn a_changed_camera_is_tried_and_can_be_rolled_back() {
 #[test]
 fn a_short_history_keeps_only_passwords_and_rolls_them_back_with_other_changes() {
     let mut hub = Hub::default();
-    hub.command(&ControlCommand::RaiseFormat { format: decide::control::LogFormat::SHORT_HISTORY }).unwrap();
     hub.join("a");
     let steps = [(5, "first", 30.0), (5, "second", 30.0), (6, "third", 14.0), (6, "fourth", 14.0)];
     let described = |(host, password, days)| json!({ "fleet": { "sites": [{ "id": "a", "settings": keeping(days), "cameras": [camera(host, password)] }] } });

@@ -197,18 +197,16 @@ impl Findings {
         !self.went_back(node) || found.is_some_and(|found| found < term)
     }
 
-    pub(crate) fn following(&self, leader: Option<&Note>, term: u64) -> Following {
+    pub(crate) fn following(&self, leader: &Note, term: u64) -> Following {
         let Some(finding) = self.kept.finding else { return Following::Accept };
-        let is_new =
-            |note: &&Note| note.found.is_some_and(|found| found.finding == finding.id && found.term < term);
-        match leader.filter(is_new) {
-            // If all vote, the others may have nothing better.
-            Some(note) if finding.has_acted && !note.all_vote && self.follows.is_none() => {
-                Following::DiscardFirst
-            }
-            Some(_) if !self.kept.discards => Following::Accept,
-            _ => Following::Refuse,
+        if !leader.found.is_some_and(|found| found.finding == finding.id && found.term < term) {
+            return Following::Refuse;
         }
+        // If all vote, the others may have nothing better.
+        if finding.has_acted && !leader.all_vote && self.follows.is_none() {
+            return Following::DiscardFirst;
+        }
+        if self.kept.discards { Following::Refuse } else { Following::Accept }
     }
 
     pub(crate) fn lead(&mut self, term: u64) {
@@ -279,9 +277,8 @@ mod tests {
         assert!(
             !leader.findings.is_elected_since(NodeId(2), 4) && leader.findings.is_elected_since(NodeId(2), 5)
         );
-        assert_eq!(back.findings.following(Some(&note), 4), Following::Refuse);
-        assert_eq!(back.findings.following(None, 9), Following::Refuse, "an earlier release can't tell");
-        assert_eq!(back.findings.following(Some(&note), 5), Following::Accept);
+        assert_eq!(back.findings.following(&note, 4), Following::Refuse);
+        assert_eq!(back.findings.following(&note, 5), Following::Accept);
         back.findings.lost = None;
         assert!(!back.findings.note_applied(9), "entries that it had before");
         back.findings.follow(5);
@@ -306,8 +303,8 @@ mod tests {
         tell(&again, &mut leader, 5);
         let note = tell(&leader, &mut again, 5);
         assert!(!leader.findings.is_elected_since(NodeId(2), 5));
-        assert_eq!(again.findings.following(Some(&note), 5), Following::Refuse);
-        assert_eq!(again.findings.following(Some(&note), 6), Following::Accept);
+        assert_eq!(again.findings.following(&note, 5), Following::Refuse);
+        assert_eq!(again.findings.following(&note, 6), Following::Accept);
     }
 
     #[test]
@@ -330,6 +327,6 @@ mod tests {
         assert!(back.findings.went_back(NodeId(2)));
         assert_eq!(tell(&back, &mut witness, 4).mark, None);
         let note = tell(&witness, &mut back, 4);
-        assert_eq!(back.findings.following(Some(&note), 5), Following::DiscardFirst);
+        assert_eq!(back.findings.following(&note, 5), Following::DiscardFirst);
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use decide::NodeId;
-use decide::control::{ControlCommand, HostKind, HostSpec, NodeRole, RecordingLoad};
+use decide::control::{ControlCommand, ControlState, HostKind, HostSpec, LogFormat, NodeRole, RecordingLoad};
 use decide::ids::HostId;
 
 use crate::{
@@ -48,6 +48,10 @@ pub(super) async fn wait_for_host(log: &ControlLog, name: &str) {
     let host = HostId::new(name).unwrap();
     let arrival = async { while !follow.next().await.unwrap().state.hosts().contains_key(&host) {} };
     with_timeout("the entry arrives", arrival).await;
+}
+
+pub(super) async fn wait_for_baseline(log: &ControlLog) -> Arc<ControlState> {
+    with_timeout("the log is raised", log.wait_for(|state| state.format() == LogFormat::BASELINE)).await
 }
 
 /// Waits until a replica says so of who leads.
@@ -102,7 +106,7 @@ impl TestNetwork {
             return message;
         }
         let mut envelope: serde_json::Value = serde_json::from_slice(&message).unwrap();
-        envelope.as_object_mut().unwrap().remove("reads").unwrap();
+        envelope["reads"] = (u32::from(LogFormat::BASELINE) - 1).into();
         envelope.to_string().into()
     }
 }
@@ -171,7 +175,7 @@ impl Cluster {
         *self.wires.cut.lock().unwrap() = ids.into_iter().map(NodeId).collect();
     }
 
-    /// These don't say which format they read, like nodes of release 1928378e.
+    /// These say that they read only the format before the baseline.
     pub(super) fn downgrade(&self, ids: impl IntoIterator<Item = u64>) {
         *self.wires.old.lock().unwrap() = ids.into_iter().map(NodeId).collect();
     }

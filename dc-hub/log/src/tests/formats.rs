@@ -1,21 +1,20 @@
-//! Nothing enters the log that a member can't read.
+//! Every log is raised to the baseline, and nothing enters it that a member can't read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use decide::NodeId;
 use decide::control::{ControlCommand, ControlState, LogFormat};
-use decide::epoch::Generation;
-use serde_json::{Value, json};
-use wire::UnixMicros;
+use serde_json::json;
 
 use super::cluster::{
-    Cluster, commit_host, has_host, leadership, member, members, wait_for_host, wait_for_leader, with_timeout,
+    Cluster, commit_host, has_host, host, leadership, member, members, wait_for_baseline, wait_for_host,
+    with_timeout,
 };
 use super::releases::sample;
 use super::shape::samples;
 use crate::message::{Request, Response};
 use crate::peer_client::MEMBER_FORMATS;
-use crate::{ControlLog, LogBackup, ProposeError, TwoVoterPolicy, restore};
+use crate::{ControlLog, ProposeError, TwoVoterPolicy};
 
 /// The format that introduced each path.
 fn listed_paths() -> BTreeMap<String, u32> {
@@ -41,13 +40,26 @@ fn every_command_and_field_belongs_to_a_format() {
     assert!(new.is_empty(), "these need a new format, see docs/design/control-log.md:\n{new}");
 }
 
-#[test]
-fn a_command_needs_the_format_of_its_newest_field() {
+/// The format that introduced the newest part of each command.
+fn listed_formats() -> Vec<(ControlCommand, u32)> {
     let listed = listed_paths();
-    for sample in samples::<ControlCommand>("command") {
-        let needed = sample.paths.iter().map(|path| listed.get(path).copied().unwrap_or(u32::MAX)).max();
-        assert_eq!(Some(sample.value.format().into()), needed, "{:?}", sample.value);
+    let format_of = |path| listed.get(&path).copied().unwrap_or(u32::MAX);
+    let commands = samples::<ControlCommand>("command").into_iter();
+    commands.map(|sample| (sample.value, sample.paths.into_iter().map(format_of).max().unwrap())).collect()
+}
+
+#[test]
+fn a_command_needs_the_baseline_or_the_format_of_its_newest_field() {
+    for (command, listed) in listed_formats() {
+        assert_eq!(u32::from(command.format()), listed.max(LogFormat::BASELINE.into()), "{command:?}");
     }
+}
+
+/// A leader of the release before raises its log to the format that introduced a command.
+#[test]
+fn the_command_that_asks_for_the_baseline_came_with_it() {
+    let asking = (ControlCommand::asking_for_baseline(), LogFormat::BASELINE.into());
+    assert!(listed_formats().contains(&asking));
 }
 
 #[test]
@@ -58,29 +70,6 @@ fn the_sample_of_1928378e_has_every_command_of_the_first_format() {
         let name = command.split(['.', ' ']).next().unwrap();
         assert!(entries.contains(&format!("{{\"{name}\":")), "{name}");
     }
-}
-
-fn create_user(name: &str) -> ControlCommand {
-    serde_json::from_value(json!({ "Accounts": { "CreateUser": { "user": name, "grants": [] } } })).unwrap()
-}
-
-/// An apostrophe in a name is of the second format.
-fn new_command() -> ControlCommand {
-    create_user("o'brien@example.com")
-}
-
-/// Proposes until there is an answer that doesn't depend on who leads.
-async fn propose_new(log: &ControlLog) -> Result<(), Vec<String>> {
-    let proposing = async {
-        loop {
-            match log.propose(new_command()).await {
-                Ok(_) => return Ok(()),
-                Err(ProposeError::OutdatedNodes(names)) => return Err(names),
-                Err(_) => tokio::time::sleep(log.timing().heartbeat).await,
-            }
-        }
-    };
-    with_timeout("the proposal is answered", proposing).await
 }
 
 fn stored_format(log: &ControlLog) -> u32 {
@@ -95,66 +84,74 @@ async fn commit_everywhere(logs: &BTreeMap<u64, ControlLog>, name: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_command_waits_until_the_last_node_is_updated() {
+async fn a_new_log_is_raised_without_a_command() {
     let (cluster, logs, leader) = Cluster::start_three().await;
-    let [old, follower] = [1, 2].map(|step| (leader - 1 + step) % 3 + 1);
-    commit_everywhere(&logs, "all-new").await;
-    cluster.downgrade([old]);
-    for id in [leader, follower] {
-        assert_eq!(propose_new(&logs[&id]).await, Err(vec![format!("hub-{old}")]));
+    for log in logs.values() {
+        wait_for_baseline(log).await;
+        assert_eq!((stored_format(log), log.export().version), (11, 11));
     }
-    // The leader doesn't rely on the proposer's check.
-    let answer = logs[&follower].ask(NodeId(leader), &Request::Propose(new_command())).await.unwrap();
-    assert!(matches!(answer, Response::NotDone(why) if why.contains(&format!("hub-{old}"))));
     let raise = ControlCommand::RaiseFormat { format: LogFormat::NEWEST };
     assert!(matches!(logs[&leader].propose(raise).await, Err(ProposeError::NotYours { .. })));
-    cluster.cut([old]);
-    assert!(propose_new(&logs[&leader]).await.is_err(), "its last word counts while it is down");
-    cluster.cut([]);
-    commit_everywhere(&logs, "old-commands-go-on").await;
-    assert!(logs.values().all(|log| stored_format(log) == 1 && log.export().version == 1));
+    cluster.end().await;
+}
 
-    cluster.downgrade([]);
-    assert_eq!(propose_new(&logs[&follower]).await, Ok(()));
-    commit_everywhere(&logs, "updated").await;
-    for log in logs.values() {
-        assert_eq!((stored_format(log), log.state().accounts().users().len()), (2, 1));
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_that_races_with_the_raise_is_applied_after_it() {
+    let cluster = Cluster::new();
+    let log = cluster.start(1).await;
+    let mut entries = log.follow();
+    log.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
+    let proposing = async {
+        while log.propose(host("early")).await.is_err() {
+            tokio::task::yield_now().await;
+        }
+    };
+    with_timeout("the proposal is in", proposing).await;
+    let mut state = entries.next().await.unwrap().state;
+    while state.hosts().is_empty() {
+        state = entries.next().await.unwrap().state;
     }
+    assert_eq!(state.format(), LogFormat::BASELINE);
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_below_the_baseline_is_named_and_gets_nothing_until_it_is_updated() {
+    let (cluster, mut logs, leader) = Cluster::start_three().await;
+    commit_everywhere(&logs, "all-new").await;
+    let old = leader % 3 + 1;
+    let refused = logs.remove(&old).unwrap();
+    cluster.downgrade([old]);
+    let asked = logs[&leader].peer_client().ask(NodeId(old), None, &Request::Introduce).await;
+    let refusal = asked.err().unwrap().to_string();
+    assert_eq!(refusal, format!("node {old} runs a version that is too old for this hub: update it"));
+    let answer = refused.ask(NodeId(leader), &Request::Propose(host("of-the-old"))).await.unwrap();
+    assert!(matches!(answer, Response::NotDone(why) if why == refusal));
+
+    commit_everywhere(&logs, "without-it").await;
+    assert!(!has_host(&refused, "without-it"));
+    assert_eq!(logs[&leader].status().outdated_voters(), [format!("hub-{old}")]);
+    cluster.downgrade([]);
+    wait_for_host(&refused, "without-it").await;
+    assert!(logs[&leader].members_below(LogFormat::NEWEST).await.is_empty());
+    assert!(!has_host(&refused, "of-the-old"));
     cluster.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_is_down_is_taken_at_its_last_word_also_after_a_restart() {
-    let (cluster, mut logs, leader) = Cluster::start_three().await;
-    for log in logs.values() {
-        let stored = || log.disk().get::<BTreeMap<u64, u32>>(MEMBER_FORMATS).unwrap().unwrap_or_default();
-        let both_are_stored = async {
-            while stored().len() < 2 {
-                tokio::time::sleep(log.timing().heartbeat / 10).await;
-            }
-        };
-        with_timeout("it has stored what the others read", both_are_stored).await;
-    }
+    let (cluster, logs, _) = Cluster::start_three().await;
+    let stored = || logs[&1].disk().get::<BTreeMap<u64, u32>>(MEMBER_FORMATS).unwrap().unwrap_or_default();
+    let both_are_stored = async {
+        while stored().len() < 2 {
+            tokio::time::sleep(logs[&1].timing().heartbeat / 10).await;
+        }
+    };
+    with_timeout("it has stored what the others read", both_are_stored).await;
     cluster.end().await;
-    logs.clear();
-    for id in (1..=3).filter(|id| *id != leader) {
-        logs.insert(id, cluster.start(id).await);
-    }
-    let next = wait_for_leader(logs.values()).await;
-    assert_eq!(propose_new(&logs[&next]).await, Ok(()));
-
-    // It comes back with an earlier version, and is sent nothing until that is undone.
-    cluster.downgrade([leader]);
-    let back = cluster.start(leader).await;
-    let mut formats = logs[&next].peer_client().member_formats();
-    let is_old = |all: &BTreeMap<NodeId, LogFormat>| all[&NodeId(leader)] == LogFormat::FIRST;
-    with_timeout("the leader notices", formats.wait_for(is_old)).await.unwrap();
-    commit_everywhere(&logs, "without-it").await;
-    assert!(!has_host(&back, "without-it"));
-    assert_eq!(logs[&next].status().outdated_voters(), [format!("hub-{leader}")]);
-    cluster.downgrade([]);
-    wait_for_host(&back, "without-it").await;
-    assert!(logs[&next].status().outdated_voters().is_empty());
+    let alone = cluster.start(1).await;
+    assert_eq!(alone.members().borrow().len(), 3);
+    assert!(alone.members_below(LogFormat::NEWEST).await.is_empty());
     cluster.end().await;
 }
 
@@ -172,37 +169,26 @@ async fn a_learner_that_has_never_answered_counts_as_old() {
     let replica = crate::member::Replica { member: member(2), disk: None };
     log.raft().add_learner(2, replica, false).await.unwrap();
     commit_host(&log, "with-a-learner").await;
-    assert_eq!(propose_new(&log).await, Err(vec!["hub-2".to_owned()]));
+    assert_eq!(log.members_below(LogFormat::NEWEST).await, ["hub-2"]);
     cluster.start(2).await;
-    assert_eq!(propose_new(&log).await, Ok(()));
+    assert!(log.members_below(LogFormat::NEWEST).await.is_empty());
     cluster.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restored_log_keeps_its_format_and_sends_no_snapshot_to_an_old_node() {
+async fn a_node_below_the_baseline_is_added_only_after_its_update() {
     let cluster = Cluster::new();
     let log = single_node(&cluster).await;
-    propose_new(&log).await.unwrap();
-    let text = log.export().to_json().unwrap();
-    assert_eq!(serde_json::from_str::<Value>(&text).unwrap()["version"], 2, "earlier versions refuse it");
-    cluster.stop(1).await;
-    let backup = LogBackup::from_json(&text).unwrap();
-    restore(cluster.folder(2), &backup, (NodeId(2), member(2)), Generation::default(), (UnixMicros(7), 7))
-        .unwrap();
-    let log = cluster.start(2).await;
-    assert_eq!((stored_format(&log), log.state().format()), (2, LogFormat::BOUND_ACCOUNTS));
-    leadership(&log, |now| now.own_term.is_some()).await;
-
-    cluster.downgrade([3]);
-    let third = cluster.start(3).await;
-    let refusal = log.add_node(NodeId(3), member(3), TwoVoterPolicy::Accept).await.unwrap_err().to_string();
-    assert!(refusal.contains("hub-3 runs an earlier version"), "{refusal}");
+    cluster.downgrade([2]);
+    let second = cluster.start(2).await;
+    let refusal = log.add_node(NodeId(2), member(2), TwoVoterPolicy::Accept).await.unwrap_err().to_string();
+    assert!(refusal.contains("node 2 runs a version that is too old for this hub: update it"), "{refusal}");
     commit_host(&log, "alone").await;
-    assert!(third.state().accounts().users().is_empty());
+    assert!(!second.has_entries());
     cluster.downgrade([]);
-    log.add_node(NodeId(3), member(3), TwoVoterPolicy::Accept).await.unwrap();
-    wait_for_host(&third, "alone").await;
-    assert_eq!((stored_format(&third), third.state().accounts().users().len()), (2, 1));
+    log.add_node(NodeId(2), member(2), TwoVoterPolicy::Accept).await.unwrap();
+    wait_for_host(&second, "alone").await;
+    assert_eq!(stored_format(&second), 11);
     cluster.end().await;
 }
 

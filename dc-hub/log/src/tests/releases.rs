@@ -4,17 +4,20 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use decide::NodeId;
-use decide::control::ControlState;
+use decide::control::{ControlState, LogFormat};
+use decide::epoch::Generation;
 use serde_json::{Value, json};
+use wire::UnixMicros;
 
-use super::cluster::{Cluster, commit_host, wait_for_host, wait_for_leader};
+use super::cluster::{Cluster, commit_host, member, wait_for_baseline, wait_for_host, wait_for_leader};
 use crate::disk::Disk;
 use crate::disk_discovery::query_disk_id;
 use crate::raft::Entry;
 use crate::state_machine::{AppliedState, StoredSnapshot};
-use crate::{ControlLog, LogBackup, OpenError, ReplacedLog};
+use crate::{ControlLog, LogBackup, OpenError, ReplacedLog, restore};
 
 const RELEASES: [&str; 3] = ["2be55a4", "1928378e", "4acab18f"];
+const ALL_RELEASES: [&str; 6] = ["2be55a4", "1928378e", "4acab18f", "d11159c3", "634ffe54", "64260603"];
 
 pub(super) fn sample(release: &str, file: &str) -> String {
     std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("golden").join(release).join(file))
@@ -94,7 +97,6 @@ fn snapshots_and_backups_of_a_release_are_read_whole() {
     }
 }
 
-/// Nodes of that release must be able to read it.
 #[test]
 fn what_a_release_since_1928378e_stored_is_written_in_the_same_way() {
     for release in &RELEASES[1..] {
@@ -123,7 +125,7 @@ fn assert_log_gives_backup(release: &str) {
     let state = ReplacedLog::open(folder.path(), NodeId(2)).unwrap().unwrap().state().unwrap();
     let backup = sample(release, "backup.json");
     let mut stored = json_of(&backup);
-    // The API adds this key to a backup for older programs. The log doesn't have it.
+    // The API of these releases added this key to a backup. The log doesn't have it.
     for site in stored["state"]["sites"].as_object_mut().unwrap().values_mut() {
         site["spec"]["failback"]["Automatic"].as_object_mut().unwrap().remove("active_min").unwrap();
     }
@@ -158,6 +160,55 @@ async fn three_nodes_go_on(release: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_of_a_release_go_on_from_their_entries_or_a_snapshot() {
     futures::future::join_all(RELEASES.map(three_nodes_go_on)).await;
+}
+
+fn backup_of(release: &str) -> LogBackup {
+    LogBackup::from_json(&sample(release, "backup.json")).unwrap()
+}
+
+/// Of three nodes, one stays dead, and has never said what it reads.
+async fn assert_is_raised(release: &str) {
+    let cluster = Cluster::new();
+    let backup = backup_of(release);
+    let has_three = backup.members.len() == 3;
+    let mut logs = Vec::new();
+    for id in 1..=(if has_three { 2 } else { 1 }) {
+        install(release, &cluster.folder(id), id, has_three);
+        logs.push(cluster.start(id).await);
+    }
+    let content = |state: &ControlState| {
+        let mut content = json!(state);
+        // A log of 0.1.0 gets its lineage from its next leader.
+        content
+            .as_object_mut()
+            .unwrap()
+            .retain(|key, _| !["at", "format", "lineage"].contains(&key.as_str()));
+        content
+    };
+    for log in &logs {
+        let raised = wait_for_baseline(log).await;
+        assert_eq!(content(&raised.for_backup()), content(&backup.state), "{release}");
+        assert_eq!(log.disk().format().unwrap(), LogFormat::BASELINE, "{release}");
+    }
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_leader_raises_the_log_of_each_release_and_changes_nothing_else() {
+    futures::future::join_all(ALL_RELEASES.map(assert_is_raised)).await;
+}
+
+#[test]
+fn a_log_that_is_restored_from_the_backup_of_each_release_begins_at_the_baseline() {
+    for release in ALL_RELEASES {
+        let folder = tempfile::tempdir().unwrap();
+        let backup = backup_of(release);
+        let node = (NodeId(99), member(99));
+        restore(folder.path().to_owned(), &backup, node, Generation::default(), (UnixMicros(7), 7)).unwrap();
+        let state = ReplacedLog::open(folder.path(), NodeId(100)).unwrap().unwrap().state().unwrap();
+        assert_eq!(state.format(), LogFormat::BASELINE, "{release}");
+        assert!(state.sites().keys().eq(backup.state.sites().keys()), "{release}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -13,7 +13,7 @@ use api::status::human;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use cluster::sharing;
-use decide::control::{ControlState, LogFormat};
+use decide::control::ControlState;
 use serve::{ApiError, Audited, DryRun, ErrorKind, FootageSurvey, Reach, forbidden, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -103,7 +103,6 @@ async fn ask_for_approval(
     }
     let id = format!("{:08x}", wire::clock::seed() >> 32);
     let ask = ApprovalCommand::Ask { id: id.clone(), user: user.clone(), request: request.clone() };
-    begin_keeping_footage(&service, dry_run).await?;
     service.change_unless(dry_run, AccountCommand::Approvals(ask)).await?;
     let state = service.log.state();
     let mut caveats = Vec::new();
@@ -111,26 +110,13 @@ async fn ask_for_approval(
         caveats.push("nobody can approve it at present");
     }
     if !dry_run.is_set() && !state.keeps_requested(&request.site, &id) {
-        caveats.push(match state.format() < LogFormat::REQUEST_HOLDS {
-            true => "its footage can expire meanwhile, since not all hub nodes are updated",
-            false => "its footage can expire meanwhile, since it is more than is kept without an approval, or is being deleted already",
-        });
+        caveats.push("its footage can expire meanwhile, since it is more than is kept without an approval, or is being deleted already");
     }
     let waits = match caveats.is_empty() {
         true => "waits for an approver".to_owned(),
         false => format!("waits for an approver ({})", caveats.join("; ")),
     };
     Ok(outcome(dry_run, (&id, &user, &request), &waits))
-}
-
-/// While a node of 0.5.0 shares the log, requests work without keeping their footage.
-async fn begin_keeping_footage(service: &AccountService, dry_run: DryRun) -> Result<(), AccountError> {
-    let is_due = service.log.state().format() < LogFormat::REQUEST_HOLDS
-        && service.log.do_all_members_read(LogFormat::REQUEST_HOLDS);
-    if is_due && !dry_run.is_set() {
-        service.change(AccountCommand::Approvals(ApprovalCommand::KeepFootage)).await?;
-    }
-    Ok(())
 }
 
 fn checked(request: ApprovalRequest, caller: &Caller) -> Result<ApprovalRequest, ApiError> {
@@ -179,7 +165,6 @@ async fn approve(
         .check_approver(&by, None)
         .map_err(|why| ApiError::new(ErrorKind::Forbidden, why.to_string()))?;
     let Approval { user, request, .. } = find(&state, &caller, &id)?.approval;
-    begin_keeping_footage(&service, dry_run).await?;
     let answer = outcome(dry_run, (&id, &user, &request), "is approved");
     service.change_unless(dry_run, AccountCommand::Approvals(ApprovalCommand::Approve { id, by })).await?;
     Ok(answer)

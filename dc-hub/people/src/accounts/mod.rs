@@ -28,7 +28,7 @@ use access::{
 use cluster::config::OpenIdConfig;
 use cluster::sharing::{self, ShareError};
 use control_log::{ControlLog, ProposeError};
-use decide::control::{CommandRefusal, ControlCommand, ControlState, LogFormat};
+use decide::control::{CommandRefusal, ControlCommand, ControlState};
 use parking_lot::{Mutex, MutexGuard};
 use serve::{Authenticator, Credentials, DryRun, Exports, Token, WorkError, WorkQueue};
 use utoipa_axum::router::OpenApiRouter;
@@ -233,7 +233,6 @@ impl AccountService {
     pub async fn offer_admin_link(&self, by: Option<Principal>) -> Result<Secret, AccountError> {
         let link = Secret::new("admin");
         let expires = wire::clock::wall() + ADMIN_LINK_VALIDITY;
-        let by = by.filter(|_| self.log.state().accounts().records_origins());
         self.change(AccountCommand::OfferAdminLink(AdminSetupLink { hash: link.hash(), expires, by }))
             .await?;
         Ok(link)
@@ -251,23 +250,10 @@ impl AccountService {
 
     /// Returns once this node has applied the change, unless it is far behind.
     async fn change(&self, command: AccountCommand) -> Result<(), AccountError> {
-        if command.principal_name().is_some_and(|name| self.should_record_origins(&name)) {
+        if command.creates_or_removes_principal() && !self.log.state().accounts().records_origins() {
             self.commit(AccountCommand::RecordOrigins).await?;
         }
         self.commit(command).await
-    }
-
-    /// A single node keeps its log readable for release 4acab18f until a name that has made something changes hands.
-    fn should_record_origins(&self, name: &str) -> bool {
-        let state = self.log.state();
-        let is_needed = || {
-            self.log.members().borrow().len() > 1
-                || state.accounts().has_traces_of(name)
-                || self.exports.has_any_by(name)
-        };
-        !state.accounts().records_origins()
-            && (state.format() >= LogFormat::ORIGINS
-                || (self.log.do_all_members_read(LogFormat::ORIGINS) && is_needed()))
     }
 
     async fn commit(&self, command: AccountCommand) -> Result<(), AccountError> {
@@ -287,7 +273,6 @@ impl AccountService {
     }
 
     async fn check(&self, command: &AccountCommand) -> Result<(), AccountError> {
-        self.log.check_readable(&ControlCommand::Accounts(command.clone())).await?;
         let apply =
             |state: &ControlState| Accounts::clone(state.accounts()).apply(wire::clock::wall(), command);
         if apply(&self.log.state()).is_err() {

@@ -10,7 +10,7 @@ use axum::Extension;
 use axum::extract::{Path, Query, State};
 use cluster::sharing::{self, ShareError};
 use decide::control::join::{JoinCommand, JoinRefusal};
-use decide::control::{CommandRefusal, ControlCommand, ControlState, LogFormat};
+use decide::control::{CommandRefusal, ControlCommand, ControlState};
 use serde::Deserialize;
 use serve::{ApiError, Audited, DryRun, ErrorKind, Flag, HubCases, Reach, needs};
 use utoipa::IntoParams;
@@ -150,11 +150,9 @@ impl Removal<'_> {
         let (mut cases, state) = (self.cases.list(), self.service.log.state());
         cases.extend(own.into_iter().map(|own| own.job).filter(|job| state.cases().get(&job.id).is_none()));
         *makers = state.accounts().with_descendants(makers);
-        let may_lack_links =
-            state.format() < LogFormat::CASES && !self.service.log.do_all_members_read(LogFormat::CASES);
         // What has expired only by a doubted clock would work again once the clock is right.
         let now = wire::clock::trusted().map_or(UnixMicros(0), wire::clock::TrustedTime::get);
-        Made { may_lack_links, ..made_by(makers, &state, &cases, now) }
+        made_by(makers, &state, &cases, now)
     }
 
     /// What somebody else has ended meanwhile is no error.
@@ -254,16 +252,10 @@ fn described(made: &Made) -> String {
         let more = named.split_off(NAMED_MAX).len();
         named.push(format!("and {more} more"));
     }
-    let list = match (named.is_empty(), made.ended) {
+    match (named.is_empty(), made.ended) {
         (true, _) => String::new(),
         (false, true) => format!("; what it has made ends too: {}", named.join(", ")),
         (false, false) => format!("; what it has made goes on working: {}", named.join(", ")),
-    };
-    match made.may_lack_links {
-        true => {
-            list + "; links at other nodes aren't known until all nodes are updated: see `holdfast case list`"
-        }
-        false => list,
     }
 }
 

@@ -11,7 +11,6 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use cluster::sites::SiteRegistry;
-use decide::control::LogFormat;
 use serve::{
     ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, RemoteClient, bearer_token, needs,
     session_cookie,
@@ -156,11 +155,7 @@ async fn change_own_password(
     let user = own_session(&service, &headers)?.user;
     service.check_password(&user, body.old, client.address()).await?;
     let password = service.hash(&user, body.new).await?;
-    let command = match service.log.state().format() >= LogFormat::LIMITED_ROLES {
-        true => AccountCommand::ChangeOwnPassword { user: user.clone(), password },
-        false => AccountCommand::SetPassword { user: user.clone(), password },
-    };
-    service.change(command).await?;
+    service.change(AccountCommand::ChangeOwnPassword { user: user.clone(), password }).await?;
     Ok(Json(Changed { user }))
 }
 

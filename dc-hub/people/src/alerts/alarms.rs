@@ -2,16 +2,15 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 
 use access::{Caller, Right};
 use api::Outcome;
 use api::alarms::{Alarm, AlarmAcknowledgement, AlarmList, AlarmNote, LISTED_MAX};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
+use decide::control::ControlState;
 use decide::control::alarms::{self as logged, AlarmCommand, EVENT_AGE_MAX};
 use decide::control::alerts::AlertCommand;
-use decide::control::{ControlState, LogFormat};
 use serde::Deserialize;
 use serve::{ApiError, AuditDetails, Audited, ErrorKind, Reach, needs};
 use utoipa::IntoParams;
@@ -46,7 +45,6 @@ async fn list_alarms(
     Extension(caller): Extension<Caller>,
     Query(AlarmQuery { site }): Query<AlarmQuery>,
 ) -> Json<AlarmList> {
-    alerts.are_alarms_watched.store(true, Ordering::Relaxed);
     let state = alerts.log.state();
     let now = wire::clock::wall();
     let wanted = visible(&state, &caller).filter(|(of, ..)| site.as_ref().is_none_or(|site| site == *of));
@@ -62,7 +60,7 @@ async fn list_alarms(
         alarms: listed.copied().map(view).collect(),
         open: open.len(),
         kinds: kinds.into_iter().collect(),
-        trouble: trouble(&alerts, &state),
+        trouble: trouble(&alerts),
     })
 }
 
@@ -146,10 +144,7 @@ fn view((site, camera, alarm): Logged<'_>) -> Alarm {
     }
 }
 
-fn trouble(alerts: &Alerts, state: &ControlState) -> Option<String> {
-    if !alerts.hub.has_majority() {
-        return Some("this hub node has no majority, so alarms can't be raised or acknowledged".to_owned());
-    }
-    (state.format() < LogFormat::ALARMS && !alerts.log.do_all_members_read(LogFormat::ALARMS))
-        .then(|| "alarms can be acknowledged once all hub nodes are updated".to_owned())
+fn trouble(alerts: &Alerts) -> Option<String> {
+    (!alerts.hub.has_majority())
+        .then(|| "this hub node has no majority, so alarms can't be raised or acknowledged".to_owned())
 }

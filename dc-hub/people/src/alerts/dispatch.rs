@@ -7,8 +7,8 @@ use alert::channel::{Outcome, Route};
 use alert::dispatch::{Attempt, KeptProgress, Progress, Step, Turn, Waiting};
 use api::status::human;
 use cluster::sharing::ShareError;
+use decide::control::ControlState;
 use decide::control::alerts::{AlertCommand, AlertRecord};
-use decide::control::{ControlState, LogFormat};
 
 use super::handle::Alerts;
 
@@ -94,16 +94,10 @@ impl Dispatch {
         })
     }
 
-    /// A single node doesn't raise the log's format for this, so that it can still go back to an earlier release.
     pub async fn save(&mut self) -> Result<(), ShareError> {
-        let (format, needed) = (self.follow().format(), LogFormat::DELIVERY_PROGRESS);
-        let log = &self.alerts.log;
-        let is_taken = || {
-            let has_others = log.members().borrow().len() > 1;
-            format >= needed || has_others && log.do_all_members_read(needed)
-        };
+        self.follow();
         let rule = match &self.queue {
-            _ if self.unlogged().is_none() || !is_taken() => return Ok(()),
+            _ if self.unlogged().is_none() => return Ok(()),
             Queue::Rule(name) => Some(name.clone()),
             Queue::Lone => return Ok(()),
             Queue::Report => None,

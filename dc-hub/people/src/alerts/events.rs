@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use alert::events::{AlarmQueue, AlarmRule, EventFilter, EventQueue, first_event};
@@ -11,7 +10,6 @@ use api::alerts::AlertEvent;
 use api::events::TypedEvent;
 use api::footage::rfc3339;
 use archive::{ArchiveReader, EventSearch, NewRecord};
-use decide::control::LogFormat;
 use decide::control::alarms::AlarmCommand;
 use decide::control::alerts::{AlertCommand, Announcement, Outgoing};
 use service::workers::Workers;
@@ -78,7 +76,7 @@ impl EventWatch {
                         has_missed = false;
                         self.look_back(&rules).await;
                     }
-                    self.raise_alarms(&rules).await;
+                    self.raise_alarms().await;
                     for rule in &rules {
                         self.queue_unacknowledged(rule);
                         self.announce(rule).await;
@@ -151,17 +149,10 @@ impl EventWatch {
     }
 
     /// What the log doesn't take stays in the queue.
-    async fn raise_alarms(&mut self, rules: &[AlertRule]) -> Option<()> {
-        let log = &self.alerts.log;
-        let state = log.state();
-        // A single node that uses nothing new can go back to the release before.
-        let is_wanted = log.members().borrow().len() > 1
-            || self.alerts.are_alarms_watched.load(Ordering::Relaxed)
-            || rules.iter().any(|rule| alarms_after(rule).is_some());
-        let is_possible =
-            state.format() >= LogFormat::ALARMS || is_wanted && log.do_all_members_read(LogFormat::ALARMS);
+    async fn raise_alarms(&mut self) -> Option<()> {
+        let state = self.alerts.log.state();
         let due = self.alarms.due(&state.alerts().alarms, wire::clock::wall());
-        if due.is_empty() || !is_possible || !self.alerts.hub.has_majority() {
+        if due.is_empty() || !self.alerts.hub.has_majority() {
             return None;
         }
         let command = AlertCommand::Alarms(AlarmCommand::Raise(due.clone()));

@@ -1,7 +1,6 @@
 //! What the parts of the alerts share, and what the rest of the node sees of them.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -49,8 +48,6 @@ pub struct Alerts {
     pub(super) pacing: Arc<Mutex<Pacing>>,
     /// Weak, since the source has the API, which has this: the node would never let go of its files.
     pub(super) pictures: Arc<OnceLock<Weak<PictureSource>>>,
-    /// Whether anybody has asked this node for alarms since it has started.
-    pub(super) are_alarms_watched: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -75,7 +72,6 @@ impl Alerts {
             memory: Arc::default(),
             pacing: Arc::default(),
             pictures: Arc::default(),
-            are_alarms_watched: Arc::default(),
         }
     }
 

@@ -224,7 +224,6 @@ impl RuleWatch {
     }
 }
 
-/// Rules are entered before they are needed: the log's format can't be raised past a node that was never heard.
 fn rule_changes(settings: &AlertSettings, record: &AlertRecord, status: &HubStatus) -> Option<AlertCommand> {
     let own: BTreeSet<_> = settings.rules.iter().map(|rule| rule.name.clone()).collect();
     let logged: BTreeSet<_> = record.rules.keys().cloned().collect();

@@ -30,7 +30,6 @@ pub(super) const STORE: &str = "the object store";
 const LOSS_NOTICED_WITHIN: Duration = Duration::from_secs(10);
 const LOG_CAUGHT_UP_WITHIN: Duration = Duration::from_secs(5);
 const DOWN: &str = "is down";
-const OUTDATED: &str = "runs an earlier version and must be asked itself";
 
 pub(super) fn serve(relay: &Relay, archive: ArchiveReader, tails: Arc<dyn UnfinishedSegments>) {
     let queue = WorkQueue::new("questions of other nodes", RUNNING_MAX, WAITING_MAX);
@@ -56,8 +55,7 @@ impl HubNodes {
     }
 
     pub(super) fn event_archives_of(&self, site: &SiteId) -> OtherArchives {
-        let takes_events = |node| self.relay.reach(node) != NodeReach::Outdated;
-        self.archives_at(site, event_places(&self.log.state(), site, &takes_events).into_iter())
+        self.archives_at(site, event_places(&self.log.state(), site).into_iter())
     }
 
     fn archives_at(&self, site: &SiteId, places: impl Iterator<Item = Place>) -> OtherArchives {
@@ -111,7 +109,7 @@ impl HubNodes {
             let until = match self.relay.reach(node) {
                 NodeReach::Up if known.iter().all(|place| place.node != node) => UnixMicros::MAX,
                 NodeReach::Down { since } => since,
-                NodeReach::Up | NodeReach::Outdated => return None,
+                NodeReach::Up => return None,
             };
             (from < until).then_some(Place { node, period: TimeRange::new(from, until), is_keeper: false })
         };
@@ -136,7 +134,6 @@ pub(super) fn why_unseen(reach: NodeReach) -> Option<&'static str> {
     match reach {
         NodeReach::Up => None,
         NodeReach::Down { .. } => Some(DOWN),
-        NodeReach::Outdated => Some(OUTDATED),
     }
 }
 
@@ -166,11 +163,6 @@ impl ArchiveLink for Link {
             .spawn(async move { reply.send(timeout(patience, relay.ask(node, ARCHIVE, &question)).await) });
         let answer = answer.blocking_recv().map_err(|_| "can't be asked while this node stops")?;
         answer.map_err(|_| "doesn't answer")?.map(|Raw(answer)| answer).map_err(|error| match error {
-            RelayError::Outdated(_) => OUTDATED.to_owned(),
-            // That is how a release refuses a question that it doesn't know.
-            RelayError::Refused { why, .. } if why.starts_with("unknown variant") => {
-                "runs an earlier version and needs an update to answer this".to_owned()
-            }
             RelayError::Refused { why, .. } => format!("can't read it: {why}"),
             RelayError::Down(_) | RelayError::Busy(_) | RelayError::Lost { .. } => DOWN.to_owned(),
         })

@@ -15,7 +15,7 @@ use super::live;
 
 call!(FEED = "feed": FeedRequest => Streamed);
 const QUEUED_MAX: usize = 16;
-/// A node refuses the topic while it starts or stops, too. So only this many refusals in a row show an earlier release.
+/// A node refuses the topic while it starts or stops. After this many refusals in a row, the viewer is told.
 const REFUSALS_MAX: usize = 10;
 const RETRY: Duration = Duration::from_millis(500);
 
@@ -51,7 +51,7 @@ async fn receive(
     for _ in 0..REFUSALS_MAX {
         let mut stream = match relay.open(node, FEED, request).await {
             Ok(stream) => stream,
-            Err(error @ (RelayError::Busy(_) | RelayError::Outdated(_))) => return Some(error.to_string()),
+            Err(error @ RelayError::Busy(_)) => return Some(error.to_string()),
             Err(_) => return None,
         };
         let mut message = match stream.read_message().await {
@@ -70,7 +70,7 @@ async fn receive(
             message = stream.read_message().await.ok()?;
         }
     }
-    Some("it is still starting, or runs an earlier version without RTSP and needs an upgrade".to_owned())
+    Some("it is starting or stopping".to_owned())
 }
 
 #[cfg(test)]

@@ -79,15 +79,15 @@ pub(super) fn add_unreported(
 
 /// A node that can't reach the keeper takes a posted event itself, of any time, and also without a majority. So the log can't tell
 /// which nodes have events, and all are asked. The keeper is first, since only the first that is down is named.
-pub(super) fn event_places(
-    state: &ControlState,
-    site: &SiteId,
-    takes_events: &dyn Fn(NodeId) -> bool,
-) -> Vec<Place> {
+pub(super) fn event_places(state: &ControlState, site: &SiteId) -> Vec<Place> {
     let Some(site) = state.site(site) else { return Vec::new() };
-    let takers = state.full_voters().filter(|node| takes_events(*node));
-    let others: BTreeSet<_> =
-        site.elsewhere.keys().copied().chain(takers).filter(|node| site.vault != Some(*node)).collect();
+    let others: BTreeSet<_> = site
+        .elsewhere
+        .keys()
+        .copied()
+        .chain(state.full_voters())
+        .filter(|node| site.vault != Some(*node))
+        .collect();
     let period = TimeRange::ALL;
     let place = |node| Place { node, period, is_keeper: site.vault == Some(node) };
     site.vault.into_iter().chain(others).map(place).collect()

@@ -117,7 +117,6 @@ impl HubNodes {
         let Some(destination) = destination.filter(|_| self.relay.members().len() > 1) else {
             return here.run(request).await;
         };
-        let is_event = serve::is_posted_event(&request);
         let (mut parts, body) = request.into_parts();
         // It is in memory already, within its route's limit and this node's budget.
         let Ok(body) = to_bytes(body, BODY_BYTES_MAX as usize).await else {
@@ -159,16 +158,6 @@ impl HubNodes {
             }
         };
         match passed {
-            // A node of an earlier release doesn't know the operation. This one has checked the right.
-            Ok(response)
-                if is_event
-                    && matches!(
-                        response.status(),
-                        StatusCode::FORBIDDEN | StatusCode::METHOD_NOT_ALLOWED
-                    ) =>
-            {
-                request.answer_here().await
-            }
             Ok(response) => response,
             Err(error @ RelayError::Busy(_)) => {
                 ApiError::new(ErrorKind::Busy, error.to_string()).into_response()

@@ -131,10 +131,6 @@ impl JoinService {
         let key = public_key_from_csr(&request.signing_request).map_err(not_signed)?;
         let issuer = self.issuers.own().and_then(|own| own.context("the issuer has just been revoked"));
         let issuer = issuer.map_err(not_signed)?;
-        // The node that was asked may be of 0.5.0, which doesn't check this.
-        if let Some(token) = self.log().state().joins().token(hash) {
-            self.check_inviter_again(token).map_err(RedeemFailure::Token)?;
-        }
         let used = sharing::commit(self.log(), ControlCommand::Join(JoinCommand::UseToken(hash))).await;
         let state = used.map_err(|error| match error {
             ShareError::Refused(why) => RedeemFailure::Token(why.to_string()),

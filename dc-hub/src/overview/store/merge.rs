@@ -98,8 +98,9 @@ pub(super) fn merge(facts: &StoreFacts, listed: &[HubNode], nodes: &Nodes, now: 
 }
 
 fn protection(facts: &StoreFacts, nodes: &[StoreNode], full: &[&HubNode]) -> StoreProtection {
-    let up =
-        nodes.iter().filter_map(|node| Some((node.name.as_str(), node.report.as_ref()?.protection.as_ref())));
+    let up = nodes
+        .iter()
+        .filter_map(|node| Some((node.name.as_str(), node.report.as_ref()?.protection.as_ref()?)));
     let keeps_sites = |node: &HubNode| facts.sites.values().any(|site| site.keeper == Some(NodeId(node.id)));
     let silent = full.iter().zip(nodes).find(|(listed, node)| node.report.is_none() && keeps_sites(listed));
     StoreProtection::of(&Vec::from_iter(up), silent.map(|(_, node)| node.name.as_str()))

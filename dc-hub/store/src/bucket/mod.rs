@@ -24,7 +24,6 @@ use wire::permit::DeletionPermit;
 use wire::time::UnixMicros;
 
 use crate::error::StoreError;
-use crate::index_encoding::IndexEncoding;
 use crate::location::Location;
 use crate::locks::LockSettings;
 use crate::settings::StoreSettings;
@@ -39,10 +38,8 @@ pub use versions::Histories;
 pub const MARKER: &str = "holdfast.json";
 /// The folder of objects with which nodes try the store. They are deleted at once.
 pub const PROBES: &str = "probes";
-/// The marker's format says how objects are named and encoded. Every release reads this one.
-const FIRST_FORMAT: u32 = 1;
-/// Index objects and summaries may be compressed.
-const COMPRESSED_FORMAT: u32 = 2;
+/// The marker's format says how objects are named and encoded. A store that began with format 1 also has plain index objects.
+const FORMAT: u32 = 2;
 
 /// For an answer without data, or the next page of a listing.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -315,7 +312,7 @@ impl Bucket {
                 "{MARKER} in {store} can't be read ({error}): repeat `holdfast store init` to write it again"
             ))
         })?;
-        if marker.format > COMPRESSED_FORMAT {
+        if marker.format > FORMAT {
             return Err(StoreError::NewerFormat { store, format: marker.format });
         }
         Ok(marker)
@@ -323,21 +320,16 @@ impl Bucket {
 
     /// Accepts any store of the installation, also one that was given up.
     pub async fn check_marker(&self, installation: &str) -> Result<(), StoreError> {
-        self.check_marker_of(installation, 0).await.map(drop)
+        self.check_marker_of(installation, 0).await
     }
 
-    /// Checks the marker, and returns the best encoding that its format allows. A later generation is accepted, since a node may be
-    /// behind the control log, and the log may have been restored.
-    pub async fn check_marker_of(
-        &self,
-        installation: &str,
-        generation: u32,
-    ) -> Result<IndexEncoding, StoreError> {
+    /// A later generation is accepted, since a node may be behind the control log, and the log may have been restored.
+    pub async fn check_marker_of(&self, installation: &str, generation: u32) -> Result<(), StoreError> {
         let marker = self.marker_of(installation).await?;
         if marker.generation < generation {
             return Err(StoreError::GivenUp { store: self.url().to_owned() });
         }
-        Ok(if marker.format < COMPRESSED_FORMAT { IndexEncoding::Plain } else { IndexEncoding::Compressed })
+        Ok(())
     }
 
     async fn marker_of(&self, installation: &str) -> Result<Marker, StoreError> {
@@ -356,17 +348,17 @@ impl Bucket {
 
     /// Replaces any other marker, so the caller must have looked first.
     pub async fn write_marker_of(&self, installation: &str, generation: u32) -> Result<(), StoreError> {
-        let marker = Marker { format: FIRST_FORMAT, installation: installation.to_owned(), generation };
+        let marker = Marker { format: FORMAT, installation: installation.to_owned(), generation };
         self.put(MARKER, marker.to_bytes()).await
     }
 
-    /// Allows compressed index objects. From then on, releases up to 0.5.0 refuse the store and ask for an update.
+    /// Notes that the store may have compressed index objects, so that a program which can't read them asks for an update.
     pub async fn raise_marker(&self, installation: &str) -> Result<(), StoreError> {
         let marker = self.marker_of(installation).await?;
-        if marker.format >= COMPRESSED_FORMAT {
+        if marker.format >= FORMAT {
             return Ok(());
         }
-        let marker = Marker { format: COMPRESSED_FORMAT, ..marker }.to_bytes();
+        let marker = Marker { format: FORMAT, ..marker }.to_bytes();
         if self.is_s3() {
             // This way it gets its checksum and its lock.
             return self.put(MARKER, marker).await;

@@ -59,7 +59,6 @@ impl Store {
             if pending.is_some() { Ok(None) } else { plan::summary(archive, &occasion) }
         };
         let Some(summary) = self.in_archive(planning).await? else { return Ok(Summarised::Unchanged) };
-        self.require_pruning()?;
 
         // After all others, whatever the clock says.
         let at = newest

@@ -15,8 +15,8 @@ use wire::permit::DeletionPermit;
 use wire::proto::GapCause;
 
 use super::*;
+use crate::Summarised;
 use crate::objects::{DAY_US, day_of, midnight};
-use crate::{StoreError, Summarised};
 
 /// Entries of each day, in two index objects.
 const A_DAY: u64 = 6;
@@ -146,7 +146,6 @@ impl Aged {
     async fn empty() -> Self {
         let hub = Hub::new().await;
         let keeper = hub.node("keeper").await;
-        keeper.allow_pruning();
         Self { hub, keeper, first: tomorrow() }
     }
 
@@ -240,7 +239,6 @@ async fn summaries_follow_each_other_whoever_writes_them_and_a_held_day_goes_aft
     assert_eq!(aged.days_at(&next), [HELD_DAY, 11, 12, 13]);
 
     let aged = Aged { keeper: next, ..aged };
-    aged.keeper.allow_pruning();
     super::name_from(&aged.keeper, day(aged.first, DAYS + 2));
     expire(&aged.keeper, seqs_of(HELD_DAY)).await;
     prune(&aged.keeper).await;
@@ -321,13 +319,10 @@ async fn pruned_before_the_store(hub: &Hub) -> Store {
 }
 
 #[tokio::test]
-async fn pruned_entries_wait_for_all_nodes_and_hide_no_copy_in_any_order() {
+async fn pruned_entries_hide_no_copy_in_any_order() {
     let hub = Hub::new().await;
     let (pruned, former) = (pruned_before_the_store(&hub).await, hub.node("former").await);
     receive(&pruned, 6..9).await;
-    assert!(matches!(pruned.upload_site(&site()).await, Err(StoreError::OutdatedNodes)));
-    assert!(hub.names("index/").await.is_empty());
-    pruned.allow_pruning();
     assert_eq!(pruned.upload_site(&site()).await.unwrap(), Uploaded::Part);
     upload(&pruned).await;
     let expiry =
@@ -352,7 +347,6 @@ async fn entries_without_footage_are_uploaded_although_a_pruned_range_has_taken_
     for footage in [0..0, 3..5] {
         let hub = Hub::new().await;
         let (pruned, former) = (pruned_before_the_store(&hub).await, hub.node("former").await);
-        pruned.allow_pruning();
         upload(&pruned).await;
         receive(&former, footage.clone()).await;
         receive_entries(&former, 0, (0..6).map(entry).collect()).await;
@@ -386,7 +380,6 @@ async fn footage_that_is_uploaded_after_its_entries_were_pruned_brings_them_alon
 async fn a_pruned_range_with_another_head_quarantines_the_ledger() {
     let hub = Hub::new().await;
     let (pruned, other) = (pruned_before_the_store(&hub).await, hub.node("other").await);
-    pruned.allow_pruning();
     upload(&pruned).await;
     receive_entries(&other, 0, [0, 1, 2, 3, 4, 6].map(entry).into()).await;
     upload(&other).await;

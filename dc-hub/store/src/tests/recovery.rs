@@ -9,7 +9,7 @@ use tokio::sync::{Barrier, watch};
 use wire::SiteId;
 
 use super::*;
-use crate::{Backend, IndexEncoding, Listed, StoreError};
+use crate::{Backend, Listed, StoreError};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -76,29 +76,33 @@ impl Gate {
 }
 
 #[tokio::test]
-async fn objects_are_compressed_only_after_the_marker_is_raised_and_a_new_node_reads_both_kinds() {
+async fn a_store_of_the_first_format_is_raised_and_a_new_node_reads_both_kinds_of_objects() {
     let hub = Hub::new().await;
     let keeper = hub.node("keeper").await;
     let marker =
         || serde_json::from_slice::<serde_json::Value>(&fs::read(hub.path(MARKER)).unwrap()).unwrap();
+    let content = |name: &String| hub.keyring.open_object(name, &fs::read(hub.path(name)).unwrap()).unwrap();
+    assert_eq!(marker()["format"], 2);
     receive(&keeper, 0..3).await;
+    upload(&keeper).await;
+    let first = hub.names("index/").await.remove(0);
+    let plain = prost::Message::encode_to_vec(&crate::IndexObject::from_content(content(&first)).unwrap());
+    fs::write(hub.path(&first), hub.keyring.seal_object(&first, &plain)).unwrap();
+    fs::write(hub.path(MARKER), r#"{ "format": 1, "installation": "test" }"#).unwrap();
+
+    receive(&keeper, 3..6).await;
     upload(&keeper).await;
     assert!(hub.bucket().raise_marker("another").await.is_err());
     assert_eq!(marker()["format"], 1);
     hub.bucket().raise_marker("test").await.unwrap();
     assert_eq!(marker(), serde_json::json!({ "format": 2, "installation": "test" }));
-    receive(&keeper, 3..6).await;
-    upload(&keeper).await;
 
-    // Earlier releases take the content for the message itself.
-    let is_plain = |name: &String| {
-        let content = hub.keyring.open_object(name, &fs::read(hub.path(name)).unwrap()).unwrap();
-        <crate::IndexObject as prost::Message>::decode(content.as_slice()).is_ok()
-    };
-    assert_eq!(Vec::from_iter(hub.names("index/").await.iter().map(is_plain)), [true, false]);
+    let is_plain = |name| <crate::IndexObject as prost::Message>::decode(content(name).as_slice()).is_ok();
+    let names = hub.names("index/").await;
+    assert_eq!(Vec::from_iter(names.iter().map(is_plain)), [true, false]);
     let new = hub.node("new").await;
     assert_eq!(follow(&new).await, Followed::default());
-    assert_eq!((shared(&new), new.index_encoding()), (shared(&keeper), IndexEncoding::Compressed));
+    assert_eq!(shared(&new), shared(&keeper));
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use archive::{ArchiveEvent, ArchiveReader, LedgerRecord};
 use custody::storage::Keeping;
 use decide::NodeId;
-use decide::control::{ControlState, LogFormat};
+use decide::control::ControlState;
 use sender::RecorderKind;
 use service::workers::Worker;
 use tokio::sync::broadcast;
@@ -35,8 +35,8 @@ struct Job {
 fn deliveries(state: &ControlState, keeping: Keeping, me: NodeId) -> BTreeMap<Job, Delivery> {
     let mut deliveries = BTreeMap::new();
     let copies = RecorderKind::Others { everything: state.is_draining(me) };
-    // Earlier releases take no copies. With a store, a node uploads its own.
-    let copies = (state.format() >= LogFormat::ONE_HUB && !keeping.has_store()).then_some(copies);
+    // With a store, a node uploads its own.
+    let copies = (!keeping.has_store()).then_some(copies);
     for (site, known) in state.sites() {
         let Some(keeper) = state.keeper_of(known).filter(|keeper| *keeper != me) else { continue };
         for recorder in [RecorderKind::Standby].into_iter().chain(copies) {

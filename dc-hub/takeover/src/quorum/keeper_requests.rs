@@ -8,7 +8,7 @@ use api::control::{DrainProgress, LOSSES_IN_MESSAGE_MAX, LostFootage};
 use api::status::human;
 use custody::keepers::{Keepers, loss};
 use custody::storage::Keeping;
-use decide::control::{ControlCommand, HoldId, HostSpec, LogFormat, NodeRecord, SiteRecord, losses};
+use decide::control::{ControlCommand, HoldId, HostSpec, NodeRecord, SiteRecord, losses};
 use decide::{NodeId, SiteId};
 
 use super::Quorum;
@@ -75,7 +75,6 @@ impl Quorum {
             return Err(format!("{name} keeps {site} already"));
         }
         let command = ControlCommand::MoveVault { site: site.clone(), from, to };
-        self.log().check_readable(&command).await.map_err(|error| error.to_string())?;
         if !state.full_voters().any(|node| node == to) {
             return Err(format!(
                 "{name} is a witness or no voter yet, and keeps no sites: specify a full node"
@@ -128,9 +127,6 @@ impl Quorum {
         {
             return Err(format!("{name} stores no footage: there is nothing to drain"));
         }
-        // A node of an earlier release would end the drain, and takes no copies.
-        let needed = ControlCommand::RaiseFormat { format: LogFormat::ONE_HUB };
-        self.log().check_readable(&needed).await.map_err(|error| error.to_string())?;
         if let Some(missing) = keepers.missing_successor(&state, node) {
             return Err(format!("draining {name} needs {missing}"));
         }

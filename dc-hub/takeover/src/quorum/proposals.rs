@@ -65,11 +65,6 @@ impl Proposals {
 }
 
 async fn propose(log: &ControlLog, command: ControlCommand) {
-    // The log takes no such proposal, since it first has to ask all members what they read.
-    if let ControlCommand::RaiseFormat { format } = command {
-        let is_raised = log.raise_format(format).await;
-        return tracing::debug!(%format, is_raised, "asked for a later format");
-    }
     match log.propose(command.clone()).await {
         Ok(proposed) => match (proposed.outcome, &command) {
             (Err(refusal), _) => tracing::debug!(?command, %refusal, "refused"),

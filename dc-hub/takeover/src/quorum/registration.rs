@@ -8,7 +8,7 @@ use api::status::LineLoad;
 use cluster::config::StandbyPolicy;
 use decide::control::fleet::DEFAULT_PRIORITY;
 use decide::control::{
-    BitsPerSecond, ControlCommand, ControlState, Hold, HostKind, HostSpec, LogFormat, RecordingLoad, SiteSpec,
+    BitsPerSecond, ControlCommand, ControlState, Hold, HostKind, HostSpec, RecordingLoad, SiteSpec,
 };
 use decide::{BootInstant, HostId, NodeId, SiteId};
 use wire::clock::TrustedTime;
@@ -196,13 +196,9 @@ impl Registration {
             capacity: RecordingLoad { streams: policy.streams_max, rate: BitsPerSecond(policy.rate_bps_max) },
             domain: policy.domain.clone(),
             draining: state.is_draining(self.own.node),
-            sites_at_once: None,
+            sites_at_once: policy.sites_at_once,
         };
         let known = state.hosts().get(&self.own.host);
-        // Nodes of an earlier release keep sharing out of the log, and must not keep the rest out with it.
-        let can_share =
-            state.format() >= LogFormat::SHARED_ROOM || known.is_some_and(|known| known.spec == spec);
-        let spec = HostSpec { sites_at_once: policy.sites_at_once.filter(|_| can_share), ..spec };
         // A witness runs no standbys, and registers only to name its failure domain.
         let spec = match self.own.full {
             true => spec,

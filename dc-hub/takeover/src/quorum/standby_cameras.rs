@@ -33,14 +33,7 @@ impl Quorum {
         }
         let site = site.filter(|_| known.modules.is_none());
         let Some(site) = site else { return known.report() };
-        let host =
-            state.site(&site).and_then(|site| site.authority.standby_host().or(site.placement.as_ref()));
-        let reason = match host.and_then(|host| state.hosts().get(host)).map(|host| &host.spec.kind) {
-            Some(HostKind::Site(_)) => {
-                "the standby is on another site's machine, which runs no modules for it"
-            }
-            _ => "the standby's node has an earlier release, which runs no modules",
-        };
+        let reason = "the standby is on another site's machine, which runs no modules for it";
         let module =
             |name| StandbyModule { name, protected: false, reason: reason.to_owned(), needs_attention: true };
         let modules = self.sites.module_names(&site, camera.local()).into_iter().map(module).collect();

@@ -21,7 +21,7 @@ pub struct CameraProtection {
     pub tried: Option<StreamTestRecord>,
     /// `None` for a direct route.
     pub gateway: Option<String>,
-    /// `None` if the host runs no modules for others: a node of an earlier release, or a site's machine.
+    /// `None` if the host is a site's machine, which runs no modules for others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub modules: Option<Vec<StandbyModule>>,
     /// While the node records the camera.

@@ -161,11 +161,6 @@ impl LedgerUpdate {
         }
     }
 
-    /// Whether only nodes that know pruning understand it.
-    pub fn needs_pruning(&self) -> bool {
-        self.pruned.is_some() || self.head.is_empty()
-    }
-
     /// What is remembered of it.
     pub fn span(&self) -> AppliedSpan {
         let packs = self.packs.iter().map(|pack| pack.id).chain(self.lost.iter().map(|loss| loss.pack));

@@ -145,15 +145,6 @@ impl Exports {
         cases.map(|job| jobs.own_case(job.clone())).collect()
     }
 
-    /// Whether an export or a link was made under this name.
-    pub fn has_any_by(&self, name: &str) -> bool {
-        self.jobs
-            .lock()
-            .jobs
-            .values()
-            .any(|job| job.by == name || job.links.iter().any(|link| link.by == name))
-    }
-
     /// No request changes a case until this is dropped.
     pub async fn pause_changes(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.changing.lock().await

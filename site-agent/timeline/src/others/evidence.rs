@@ -36,7 +36,6 @@ impl OtherArchives {
         (site, stream): (&SiteId, &StreamId),
         range: TimeRange,
     ) -> Result<Vec<ChainedEntry>> {
-        // A release that knows nothing of `gaps` answers with no events.
         let query = EventQuery { stream: stream.clone(), range, kind: String::new(), limit: 0 };
         let ask = || About::Events { query: query.clone(), gaps: true };
         let sent = self.0.archives.iter().flat_map(|archive| archive.entries(ask())).flatten();

@@ -23,17 +23,11 @@ fn archive_of(signer: &Signer) -> (VaultArchive, TempDir) {
 
 struct Direct {
     archive: VaultArchive,
-    /// An earlier release passes over members that it doesn't know.
-    is_earlier: bool,
 }
 
 impl ArchiveLink for Direct {
     fn ask(&self, question: &[u8]) -> Result<Bytes, String> {
-        let mut question = String::from_utf8_lossy(question).into_owned();
-        if self.is_earlier {
-            question = question.replace(r#","gaps":true"#, "");
-        }
-        answer(&self.archive, &NoUnfinishedSegments, question.as_bytes()).map_err(|error| error.to_string())
+        answer(&self.archive, &NoUnfinishedSegments, question).map_err(|error| error.to_string())
     }
 }
 
@@ -43,8 +37,8 @@ fn an_export_gets_receipts_and_signed_gaps_from_other_nodes() {
     let (former, _former_dir) = archive_of(&installation.node("hub-1").signer);
     record_each_kind(&former);
     expire_first_segment(&former);
-    let others = |is_earlier| {
-        let link = Box::new(Direct { archive: former.clone(), is_earlier });
+    let others = || {
+        let link = Box::new(Direct { archive: former.clone() });
         OtherArchives::new(
             &site(),
             [OtherArchive { node: "hub-1".into(), period: ALWAYS, uploads_stalled: None, link }],
@@ -53,16 +47,14 @@ fn an_export_gets_receipts_and_signed_gaps_from_other_nodes() {
     let (own, _dir) = archive_of(&Signer::default());
     let gaps =
         |others: &OtherArchives| others.gap_entries(&own, (&site(), &ledger(1).stream), ALWAYS).unwrap();
-    let earlier = others(true);
-    assert_eq!(gaps(&earlier), []);
     let entry = former.entry(&ledger(1), Seq(3)).unwrap().unwrap();
     let expected = receipts(&former);
-    assert_eq!(earlier.receipt(&own, &ledger(1), Seq(3), &entry).unwrap().as_ref(), Some(&expected[3]));
+    assert_eq!(others().receipt(&own, &ledger(1), Seq(3), &entry).unwrap().as_ref(), Some(&expected[3]));
 
-    let found = gaps(&others(false));
+    let found = gaps(&others());
     assert_eq!(found.iter().map(|gap| gap.seq.0).collect::<Vec<_>>(), [4, 2], "the deletion comes first");
     assert_eq!(found[1].receipt.as_ref(), Some(&expected[2]));
     assert_eq!(Some(found[1].head_before), former.head_before(&ledger(1), Seq(2)).unwrap());
     send(&former, &own, Vec::new());
-    assert_eq!(gaps(&others(false)), found, "each once, with its receipt");
+    assert_eq!(gaps(&others()), found, "each once, with its receipt");
 }

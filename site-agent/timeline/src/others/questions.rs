@@ -38,8 +38,7 @@ pub(super) enum About {
     Events {
         #[serde(flatten)]
         query: EventQuery,
-        /// Asks for the signed gaps and deletions in the range instead. This is no question of its own, since earlier releases
-        /// would fail on an unknown question, and count as unreachable.
+        /// Asks for the signed gaps and deletions in the range instead.
         #[serde(default)]
         gaps: bool,
     },
@@ -55,7 +54,7 @@ pub(super) struct Indexed<T> {
     pub(super) found: Vec<T>,
     /// The sites whose index isn't complete yet.
     pub(super) indexing: Vec<SiteId>,
-    /// Whether the search was [detailed](EventSearch::is_detailed), and the archive's release has understood that.
+    /// Whether the search was [detailed](EventSearch::is_detailed). A node of the release before drops an answer without it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_detailed: bool,
 }

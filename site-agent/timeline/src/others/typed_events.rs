@@ -101,13 +101,8 @@ fn ask_all<T: DeserializeOwned + Send>(
     let Indexed { mut found, indexing, .. } = Indexed::read(own, &names, || here(&names))?;
     let mut elsewhere: BTreeMap<_, _> =
         indexing.into_iter().map(|site| (site, format!("on this machine, which {INDEXING}"))).collect();
-    for ((node, asked), answer) in by_node.iter().zip(answers) {
+    for (node, answer) in by_node.keys().zip(answers) {
         let Some(answer) = answer else { continue };
-        if search.is_detailed() && !answer.is_detailed {
-            let why = format!("on {node}, which must be updated before it can search for visits or fields");
-            elsewhere.extend(asked.iter().map(|archive| (archive.site().clone(), why.clone())));
-            continue;
-        }
         found.extend(answer.found);
         elsewhere
             .extend(answer.indexing.into_iter().map(|site| (site, format!("on {node}, which {INDEXING}"))));

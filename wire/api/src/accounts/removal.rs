@@ -35,7 +35,7 @@ pub struct Made {
     pub admin_link: bool,
     /// Whether all of these end with it.
     pub ended: bool,
-    /// Other hub nodes may have links that this one doesn't know, since not all of them are updated.
+    /// Always false.
     pub may_lack_links: bool,
 }
 

@@ -41,18 +41,11 @@ pub struct CapacityPlan {
 pub struct LossCase {
     pub lost: Vec<String>,
     /// Whether the other voters can still decide. If not, no standby can be started.
-    #[serde(default = "is_assumed")]
-    #[schema(required)]
     pub has_majority: bool,
     /// The standby host of each site.
     pub placed: BTreeMap<String, String>,
     /// Sites without one, with the reason for each host.
     pub unplaced: BTreeMap<String, BTreeMap<String, String>>,
-}
-
-/// Hubs of 0.5.0 and earlier don't say whether a majority is left.
-fn is_assumed() -> bool {
-    true
 }
 
 /// What follows if all nodes of one failure domain are lost, witnesses too.

@@ -215,7 +215,7 @@ impl ProblemKind {
             Self::NodeNotKnown => (
                 Warning,
                 "Its problems don't show here, and its footage can't be seen from here.",
-                "Ask that node itself, and update it if it runs an earlier version.",
+                "Ask that node itself.",
             ),
             Self::ArrivalNotKnown => (
                 Warning,
@@ -395,7 +395,7 @@ impl ProblemKind {
             Self::WaitNotInForce => (
                 Warning,
                 "One administrator's token can delete footage without that wait.",
-                "Start and update all hub nodes.",
+                "Start the hub nodes that are down.",
             ),
             Self::DefaultNotInForce => (
                 Warning,

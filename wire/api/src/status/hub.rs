@@ -112,7 +112,7 @@ pub struct HubStatus {
     /// Changes that will delete something when their wait is over.
     #[serde(default)]
     pub waiting_deletions: Vec<WaitingDeletion>,
-    /// This node's `vault.shorten_after_s`, while other nodes keep it from taking effect.
+    /// This node's `vault.shorten_after_s`, while the control log has no leader to take it.
     #[serde(default)]
     pub unagreed_shorten_after_s: Option<u64>,
     /// Null unless a restore waits for its review, and without a role for all sites.

@@ -288,10 +288,9 @@ fn unknown(why: &str) -> (ProtectionState, String) {
 }
 
 impl StoreProtection {
-    /// `nodes` are the full nodes that are up, with `None` for one of an earlier release. `silent_keeper` is one that isn't, and keeps
-    /// sites.
-    pub fn of(nodes: &[(&str, Option<&NodeProtection>)], silent_keeper: Option<&str>) -> Self {
-        let reports = || nodes.iter().filter_map(|(name, node)| Some((*name, (*node)?)));
+    /// `nodes` are the full nodes that are up. `silent_keeper` is one that isn't, and keeps sites.
+    pub fn of(nodes: &[(&str, &NodeProtection)], silent_keeper: Option<&str>) -> Self {
+        let reports = || nodes.iter().copied();
         let badness = |(_, node): &(&str, &NodeProtection)| {
             let (lock, checksums) =
                 node.bucket.as_ref().map(|bucket| (bucket.lock, bucket.checksums)).unzip();
@@ -310,18 +309,15 @@ impl StoreProtection {
         };
         let worst =
             reports().max_by(|one, other| badness(one).cmp(&badness(other)).then(shorter(one, other)));
-        let outdated = nodes.iter().find(|(_, node)| node.is_none()).map(|(name, _)| name);
         let is_alone = reports().all(|(_, node)| node.lock.is_none());
-        let (state, verdict) =
-            match (worst.map(|(name, node)| node.verdict(name, is_alone)), outdated, silent_keeper) {
-                (Some(bad @ (ProtectionState::Unprotected, _)), ..) => bad,
-                (_, Some(name), _) => unknown(&format!("{name} runs an earlier release")),
-                (_, _, Some(name)) => {
-                    unknown(&format!("{name} doesn't report, and has to renew the locks of its sites"))
-                }
-                (Some(verdict), ..) => verdict,
-                (None, ..) => unknown("no full node reports"),
-            };
+        let (state, verdict) = match (worst.map(|(name, node)| node.verdict(name, is_alone)), silent_keeper) {
+            (Some(bad @ (ProtectionState::Unprotected, _)), ..) => bad,
+            (_, Some(name)) => {
+                unknown(&format!("{name} doesn't report, and has to renew the locks of its sites"))
+            }
+            (Some(verdict), ..) => verdict,
+            (None, ..) => unknown("no full node reports"),
+        };
         let all = || reports().map(|(_, node)| node);
         let worst = NodeProtection {
             shortest_retention_days: all()

@@ -113,7 +113,6 @@ pub struct NodeStore {
     /// After the store was replaced or has gone back: the sites whose index or files this node has yet to upload again.
     #[serde(default)]
     pub refilling_sites: u64,
-    /// Absent at a node of an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protection: Option<NodeProtection>,
 }

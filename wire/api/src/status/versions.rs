@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::hub::{HubStatus, VersionCount};
 use super::human;
-use super::nodes::{HubNode, NodeState};
+use super::nodes::HubNode;
 use super::problem::{Problem, ProblemKind};
 
 const VERSION_BYTES_MAX: usize = 40;
@@ -60,8 +60,7 @@ impl HubStatus {
     pub(super) fn version_problems(&self) -> impl Iterator<Item = Problem> {
         let sites = self.sites.iter().filter(|(_, link)| link.outdated);
         let sites = sites.map(|(name, link)| format!("{name} ({})", link.version.as_deref().unwrap_or("?")));
-        // One that is too old to report has a problem of its own.
-        let nodes = self.nodes.iter().filter(|node| node.outdated && node.state == NodeState::Up);
+        let nodes = self.nodes.iter().filter(|node| node.outdated);
         let nodes = nodes.map(|node| format!("{} ({})", node.name, node.version().unwrap_or("?")));
         let nodes = outdated(ProblemKind::NodesOutdated, "node", &Vec::from_iter(nodes));
         nodes.into_iter().chain(outdated(ProblemKind::SitesOutdated, "site", &Vec::from_iter(sites)))
@@ -85,7 +84,7 @@ fn outdated(kind: ProblemKind, noun: &str, machines: &[String]) -> Option<Proble
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::status::{GatewayStatus, NodeReport, SiteLink, SiteRecording};
+    use crate::status::{GatewayStatus, NodeReport, NodeState, SiteLink, SiteRecording};
 
     #[test]
     fn only_a_version_is_read_as_one() {
@@ -106,8 +105,7 @@ mod tests {
             report: Some(NodeReport { version: version.to_owned(), ..NodeReport::default() }),
             ..HubNode::default()
         };
-        let silent = HubNode { state: NodeState::Outdated, outdated: true, ..HubNode::default() };
-        let nodes = vec![node("hub-1", "0.10.0", false), node("hub-2", "0.9.0", true), silent];
+        let nodes = vec![node("hub-1", "0.10.0", false), node("hub-2", "0.9.0", true)];
         let mut hub = HubStatus { nodes, ..HubStatus::default() };
         for name in (100..300).map(|number| format!("s{number}")) {
             let link = SiteLink { version: Some("0.9.0".to_owned()), outdated: true, ..SiteLink::default() };
@@ -129,7 +127,7 @@ mod tests {
         let expected = [
             (Some("0.10.0"), false, [1, 0, 1]),
             (Some("0.9.0"), true, [1, 200, 0]),
-            (None, false, [1, 1, 0]),
+            (None, false, [0, 1, 0]),
         ];
         assert_eq!(Vec::from_iter(counts), expected);
     }

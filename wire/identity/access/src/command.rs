@@ -10,7 +10,6 @@ use crate::grant::Grant;
 use crate::identity::ProviderIdentity;
 use crate::name::{LabelName, UserName};
 use crate::password::PasswordHash;
-use crate::principal::Principal;
 use crate::second_factor::{RightCode, TotpSecret};
 use crate::secret::SecretHash;
 use crate::session::{SessionId, SessionKey};
@@ -103,7 +102,7 @@ pub enum AccountCommand {
         site: SiteId,
         labels: BTreeMap<LabelName, String>,
     },
-    /// From now on the state says when each new account and token was created, and which [`Principal`] made a token.
+    /// From now on the state says when each new account and token was created, and which [`Principal`](crate::Principal) made a token.
     RecordOrigins,
     /// Ends all sessions of the user. The first factor of an account also ends its access codes.
     EnrolSecondFactor {
@@ -157,18 +156,16 @@ impl AccountCommand {
         matches!(self, Self::ChangeOwnPassword { .. } | Self::EnrolSecondFactor { .. } | Self::UseCode { .. })
     }
 
-    /// The name of the principal that it may create or remove.
-    pub fn principal_name(&self) -> Option<String> {
-        match self {
-            Self::UseAdminLink { user, .. }
-            | Self::CreateUser { user, .. }
-            | Self::CreateBoundUser { user, .. }
-            | Self::RemoveUser { user } => Some(user.to_string()),
-            Self::CreateToken { name, .. } | Self::RemoveToken { name } => {
-                Some(Principal::name_of_token(name))
-            }
-            _ => None,
-        }
+    pub fn creates_or_removes_principal(&self) -> bool {
+        matches!(
+            self,
+            Self::UseAdminLink { .. }
+                | Self::CreateUser { .. }
+                | Self::CreateBoundUser { .. }
+                | Self::RemoveUser { .. }
+                | Self::CreateToken { .. }
+                | Self::RemoveToken { .. }
+        )
     }
 }
 

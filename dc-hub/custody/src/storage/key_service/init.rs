@@ -97,12 +97,9 @@ impl KeyService {
         if !has_marker {
             bucket.write_marker(&installation).await?;
         }
-        if let Err(error) = crate::storage::compression::begin(&self.log, &bucket, &installation).await {
-            tracing::warn!(url, %error, "the store's index isn't compressed yet");
-        }
         let tried = bucket.try_out().await.context("can't try what the store does")?;
         let own = protection::describe(self.config.now().store.as_ref(), Some(tried), &state);
-        let found = StoreProtection::of(&[(&self.name(), Some(&own))], None);
+        let found = StoreProtection::of(&[(&self.name(), &own)], None);
         let key = keys::make_key(&bucket, &installation, &recovery_key).await?;
         let id = key.id;
         let trial = Trial { installation: installation.clone(), key: id, is_unmarked: false };
@@ -147,13 +144,14 @@ impl KeyService {
                 continue;
             }
             let described = match (self.relay.reach(node), member.role) {
-                (NodeReach::Outdated, _) => bail!("{name} runs an earlier version: update all nodes first"),
                 (_, NodeRole::Witness) => continue,
                 (NodeReach::Down { .. }, _) if down == DownNodes::Skip => continue,
                 (NodeReach::Down { .. }, _) => bail!("{name} is down: start it, or remove it from the hub"),
-                _ => self.relay.ask(node, DESCRIBE, &()).await.with_context(|| {
-                    format!("every full node must be updated and have [store], but {name} isn't ready")
-                })?,
+                _ => {
+                    self.relay.ask(node, DESCRIBE, &()).await.with_context(|| {
+                        format!("every full node must have [store], but {name} isn't ready")
+                    })?
+                }
             };
             // One share can be mounted at different paths.
             let are_folders = [own_url, &described.url].iter().all(|url| url.starts_with("file:"));

@@ -5,8 +5,8 @@
 
 use anyhow::{Context, Result, bail};
 use decide::NodeId;
+use decide::control::ControlCommand;
 use decide::control::store_keys::{StoreKeyCommand, StoreKeyRefusal};
-use decide::control::{ControlCommand, LogFormat};
 use store::{Bucket, PROBES, StoreError, key_object};
 use wire::text::excerpt;
 
@@ -24,19 +24,16 @@ impl KeyService {
         let url = bucket.url();
         match bucket.check_marker_of(installation, record.generation()).await {
             Err(StoreError::NoMarker { .. }) => {}
-            Ok(_) if record.replaced.is_some() => {
+            Ok(()) if record.replaced.is_some() => {
                 return Ok(format!("The store {url} has replaced a lost one already, and the hub uses it."));
             }
-            Ok(_) => bail!(
+            Ok(()) => bail!(
                 "the store {url} is this hub's, so it isn't lost. If it lacks objects, run `holdfast store verify --accept-loss`"
             ),
             Err(error) => return Err(error.into()),
         }
         let empty = bucket.unmarked();
         check_empty(&empty).await?;
-        self.log
-            .check_readable(&ControlCommand::RaiseFormat { format: LogFormat::STORE_REPLACEMENT })
-            .await?;
         let nodes = self.describe_all(url, DownNodes::Skip).await?;
         let mut all = keys::open_own(record, &self.identity.opening_key())?;
         let after = all.last().context("the hub has no key")?.id;

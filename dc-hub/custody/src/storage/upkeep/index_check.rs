@@ -87,13 +87,8 @@ impl IndexCheck<'_> {
                 tracing::info!(site = %self.site, objects, "deleted index objects whose footage is gone");
             }
         }
-        match storage.with_pruning(self.store, || self.store.summarise(self.site, now)).await {
-            Ok(Summarised::Replaced(name)) => {
-                self.note(name, "a summary was missing or damaged".to_owned(), Fate::Repaired);
-            }
-            // Without a summary, nodes merely read more.
-            Ok(Summarised::Unchanged | Summarised::Written) | Err(StoreError::OutdatedNodes) => {}
-            Err(error) => return Err(error),
+        if let Summarised::Replaced(name) = self.store.summarise(self.site, now).await? {
+            self.note(name, "a summary was missing or damaged".to_owned(), Fate::Repaired);
         }
         Ok(())
     }
@@ -150,10 +145,7 @@ impl IndexCheck<'_> {
         for (object, fault) in damaged {
             if self.store.archive().has_applied(self.site, &object.name)? {
                 tracing::warn!(site = %self.site, object = object.name, "an index object is {fault}: uploading what it said again");
-                self.upkeep
-                    .storage
-                    .with_pruning(self.store, || self.store.restate(self.site, object))
-                    .await?;
+                self.store.restate(self.site, object).await?;
                 self.note(object.name.clone(), format!("an index object was {fault}"), Fate::Repaired);
                 restated.push(object.name.clone());
             }

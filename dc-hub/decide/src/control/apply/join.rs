@@ -53,7 +53,6 @@ impl ControlState {
 
     fn create_token(&mut self, now: UnixMicros, token: &JoinToken) -> Result<(), CommandRefusal> {
         self.check_invitation(&token.invitation)?;
-        // Earlier releases know no planned sites, and a log that they share has none, so all nodes decide alike.
         let most = JOIN_TOKENS_MAX + self.fleet.sites().len();
         let joins = Arc::make_mut(&mut self.joins);
         if joins.tokens.len() >= most {

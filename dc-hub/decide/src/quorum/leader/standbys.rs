@@ -1,7 +1,7 @@
 //! Assigns a standby host to every site that needs one.
 
 use super::{Leader, Proposals, SiteView};
-use crate::control::{ControlCommand, ControlState, LogFormat, StandbyRoom};
+use crate::control::{ControlCommand, ControlState, StandbyRoom};
 use crate::ids::HostId;
 use crate::quorum::output::QuorumAction;
 use crate::quorum::retry::ProposalKind;
@@ -48,12 +48,8 @@ impl Leader {
         let reports = &says.watch.reports;
         self.silent_hosts
             .retain(|host, at| now.since(*at) < again && reports.get(host).is_none_or(|report| report < at));
-        // It is refused while a node has an earlier release. Until then, whoever fails first keeps the room.
         if state.should_share_room_by_priority() {
             says.out.push(QuorumAction::Propose(ControlCommand::ShareRoomByPriority));
-        }
-        if state.should_probe_across_domains() {
-            says.out.push(QuorumAction::Propose(ControlCommand::RaiseFormat { format: LogFormat::DOMAINS }));
         }
         let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
         if !std::mem::take(&mut self.has_lost_a_host)

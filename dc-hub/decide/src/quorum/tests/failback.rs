@@ -8,7 +8,7 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityStage;
 use crate::control::{
-    CameraHandoverState, ControlCommand, FailbackPolicy, LogFormat, PlannedOutage, SiteSpec, TakeoverReason,
+    CameraHandoverState, ControlCommand, FailbackPolicy, PlannedOutage, SiteSpec, TakeoverReason,
 };
 use crate::fixtures::{Log, camera, home, hub, ms, origin, secs, site, site_spec};
 use crate::heartbeat::ShutdownNotice;
@@ -176,9 +176,8 @@ fn a_shutdown_hands_over_at_once() {
     world.until(secs(700), |world| world.stage(1) == AuthorityStage::Home);
 }
 
-fn world_that_knows_updates(failback: FailbackPolicy) -> World {
+fn world_with(failback: FailbackPolicy) -> World {
     let mut log = Log::fleet(1);
-    log.must(ControlCommand::RaiseFormat { format: LogFormat::UPDATE_NOTICE });
     if failback != FailbackPolicy::default() {
         log.must(ControlCommand::SetSite { site: site(1), spec: SiteSpec { failback, ..site_spec(1) } });
     }
@@ -188,7 +187,7 @@ fn world_that_knows_updates(failback: FailbackPolicy) -> World {
 #[test]
 fn an_updated_site_is_taken_over_at_once_and_gets_its_cameras_back_soon() {
     for failback in [FailbackPolicy::default(), FailbackPolicy::Manual] {
-        let mut world = world_that_knows_updates(failback);
+        let mut world = world_with(failback);
         bye(&mut world, ShutdownNotice::Update);
         assert_eq!((world.stage(1), world.holder(1)), (AuthorityStage::Recording, hub(1)));
         world.places.get_mut(&1).unwrap().restart();
@@ -205,7 +204,7 @@ fn an_updated_site_is_taken_over_at_once_and_gets_its_cameras_back_soon() {
 
 #[test]
 fn an_update_excuses_a_site_for_ten_minutes() {
-    let mut world = world_that_knows_updates(FailbackPolicy::default());
+    let mut world = world_with(FailbackPolicy::default());
     bye(&mut world, ShutdownNotice::Update);
     let is_over = |world: &World| world.log.state.site(&site(1)).unwrap().planned_outage.is_none();
     let took = world.until(secs(700), is_over);

@@ -105,6 +105,7 @@ fn the_second_node_that_probes_is_in_another_domain_than_the_standby() {
         });
     }
     let is_apart = |log: &Log| (1..=10).all(|n| log.state.backup_prober(&site(n)) == Some(&hub(3)));
-    assert!(!is_apart(&log), "nodes of an earlier release must compute the same");
-    World::with(log, 1).until(secs(5), |world| is_apart(&world.log));
+    assert!(!is_apart(&log), "the entries of an earlier format are replayed as they were applied");
+    log.must(ControlCommand::RaiseFormat { format: crate::control::LogFormat::DOMAINS });
+    assert!(is_apart(&log));
 }

@@ -1,7 +1,6 @@
 //! Camera networks and names in plans.
 
 use cluster::config::AddressRule;
-use decide::control::fleet::FleetCommand;
 use decide::control::join::JoinCommand;
 use decide::control::{ControlCommand, LogFormat};
 use serde_json::{Value, json};
@@ -41,9 +40,6 @@ fn networks_are_set_only_by_their_key_and_are_rolled_back() {
         site("a", "10.1.0.5", Some(&["10.1.0.*", "10.9.0.0/16"])),
         site("b", "10.2.0.5", Some(&["10.2.0.0/24"])),
     ];
-    let part = hub.plan(&fleet(&both)).unwrap().parts.remove(0);
-    let command = ControlCommand::Fleet(Box::new(FleetCommand::Change(part)));
-    assert_eq!(command.format(), LogFormat::FLEET_NETWORKS);
     let plan = hub.apply(&fleet(&both));
     let change = plan.changes.iter().find(|change| change.key.as_deref() == Some("camera_networks")).unwrap();
     assert_eq!(change.before.as_deref(), Some("10.1.0.0/24"));
@@ -65,7 +61,7 @@ fn networks_are_set_only_by_their_key_and_are_rolled_back() {
 }
 
 #[test]
-fn a_planned_site_can_be_allowed_a_network_once_all_nodes_know_that() {
+fn a_planned_site_can_be_allowed_a_network_once_the_log_has_the_format_for_that() {
     let mut hub = Hub::default();
     hub.apply(&fleet(&[site("a", "10.1.0.5", None)]));
     assert!(hub.command(&allow("a", "10.1.0.0/24")).is_err());

@@ -1,7 +1,6 @@
 use api::fleet::FleetSettings;
 use catalog::settings::PartnerSettings;
-use decide::control::fleet::FleetCommand;
-use decide::control::{ControlCommand, LogFormat};
+use decide::control::ControlCommand;
 use serde_json::{Value, json};
 use wire::UnixMicros;
 
@@ -27,8 +26,6 @@ fn partner(hub: &Hub) -> Option<String> {
 fn a_partner_is_applied_exported_pruned_and_rolled_back() {
     let mut hub = joined(&["a", "b"]);
     let asked = paired(&json!({ "site": "b", "cameras": ["door"], "stream": "sub", "keep_days_max": 3 }));
-    let part = hub.plan(&asked).unwrap().parts.remove(0);
-    assert_eq!(ControlCommand::Fleet(Box::new(FleetCommand::Change(part))).format(), LogFormat::PAIRS);
     let plan = hub.apply(&asked);
     let keys: Vec<_> = plan.changes.iter().filter_map(|change| change.key.as_deref()).collect();
     assert_eq!(keys, ["partner", "partner_cameras", "partner_keep_days_max", "partner_stream"]);

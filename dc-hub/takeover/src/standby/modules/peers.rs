@@ -21,7 +21,7 @@ use super::shared::StandbyModules;
 
 call!(STATES = "module states": SiteStates => Raw);
 const INTERVAL: Duration = Duration::from_millis(250);
-/// The pause after a node has refused or not answered: it may be of an earlier release.
+/// The pause after a node has refused or not answered.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Sent as the site's name, a line break and a `ModuleReport` with states only.

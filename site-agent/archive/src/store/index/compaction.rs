@@ -44,7 +44,7 @@ impl Index {
 }
 
 impl VaultArchive {
-    /// Compresses the tables of the index that are written from now on, until it is closed. Release 4acab18f can't read those.
+    /// Compresses the tables of the index that are written from now on, until it is closed.
     ///
     /// Half of a signed segment's rows are the same certificates again, or repeat the rows before; the other half are hashes.
     pub fn compress_index(&self) -> Result<()> {

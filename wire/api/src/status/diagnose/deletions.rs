@@ -10,7 +10,7 @@ use crate::status::{CopiedRetention, human};
 pub(super) fn all(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     let unagreed = hub.unagreed_shorten_after_s.map(|seconds| {
         let what = format!("vault.shorten_after_s = {seconds} is not in force");
-        Problem::new(Kind::WaitNotInForce, "", what, "a node runs an earlier version, or has never answered")
+        Problem::new(Kind::WaitNotInForce, "", what, "the control log has no leader to take it")
     });
     let copied = hub.copied_retention.as_ref().map(copied);
     hub.waiting_deletions.iter().filter_map(|one| waiting(one, now)).chain(unagreed).chain(copied).collect()

@@ -2,16 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::status::nodes::{HubNode, HubNodeRole};
+use crate::status::nodes::HubNode;
 use crate::status::problem::{Problem, ProblemKind as Kind};
 
 /// A hub in one domain has made no claim to outlive it, and a domain of one voter is only a node.
 pub(super) fn all(nodes: &[HubNode]) -> Vec<Problem> {
     let voters = Vec::from_iter(nodes.iter().filter(|node| node.voter));
-    // A witness of an earlier release doesn't tell its domain.
-    if voters.iter().any(|node| node.role == HubNodeRole::Witness && node.outdated && node.domain.is_none()) {
-        return Vec::new();
-    }
     let mut domains = BTreeMap::<&str, Vec<&str>>::new();
     for node in &voters {
         domains.entry(node.domain.as_ref().unwrap_or(&node.name)).or_default().push(&node.name);

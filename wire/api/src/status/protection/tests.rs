@@ -19,48 +19,40 @@ fn a_hub_is_protected_only_if_every_node_is() {
     let by_default = Some(BucketBehaviour { default_lock, ..locked().bucket.unwrap() });
     let briefly = Some(StoreLock { days: 2.0, ..locked().lock.unwrap() });
     for (other, state, words) in [
-        (Some(locked()), ProtectionState::Protected, "at least 14 days ahead"),
+        (locked(), ProtectionState::Protected, "at least 14 days ahead"),
+        (NodeProtection { lock: briefly, ..locked() }, ProtectionState::Protected, "at least 2 days ahead"),
+        (NodeProtection { lock: None, ..locked() }, ProtectionState::Unprotected, "isn't set at hub-2"),
         (
-            Some(NodeProtection { lock: briefly, ..locked() }),
-            ProtectionState::Protected,
-            "at least 2 days ahead",
-        ),
-        (Some(NodeProtection { lock: None, ..locked() }), ProtectionState::Unprotected, "isn't set at hub-2"),
-        (
-            Some(NodeProtection { lock: None, bucket: by_default, ..locked() }),
+            NodeProtection { lock: None, bucket: by_default, ..locked() },
             ProtectionState::Unprotected,
             "older than 3 days",
         ),
         (
-            Some(NodeProtection { bucket: with(BucketLock::Ignored), ..locked() }),
+            NodeProtection { bucket: with(BucketLock::Ignored), ..locked() },
             ProtectionState::Unprotected,
             "ignores it",
         ),
         (
-            Some(NodeProtection { bucket: with(BucketLock::Bypassed), ..locked() }),
+            NodeProtection { bucket: with(BucketLock::Bypassed), ..locked() },
             ProtectionState::Unprotected,
             "can override",
         ),
         (
-            Some(NodeProtection { unlocked_since_us: Some(UnixMicros(1)), ..locked() }),
+            NodeProtection { unlocked_since_us: Some(UnixMicros(1)), ..locked() },
             ProtectionState::Unprotected,
             "hub-2 hasn't set",
         ),
-        (Some(NodeProtection { bucket: None, ..locked() }), ProtectionState::Unknown, "hub-2 hasn't tried"),
-        (None, ProtectionState::Unknown, "hub-2 runs an earlier release"),
+        (NodeProtection { bucket: None, ..locked() }, ProtectionState::Unknown, "hub-2 hasn't tried"),
     ] {
         let own = locked();
-        let mut nodes = [("hub-1", Some(&own)), ("hub-2", other.as_ref())];
+        let mut nodes = [("hub-1", &own), ("hub-2", &other)];
         for _ in 0..2 {
             let found = StoreProtection::of(&nodes, None);
             assert!(found.state == state && found.verdict.contains(words), "{found:?}");
             nodes.reverse();
         }
     }
-    assert_eq!(
-        StoreProtection::of(&[("hub-1", Some(&locked()))], Some("hub-2")).state,
-        ProtectionState::Unknown
-    );
+    assert_eq!(StoreProtection::of(&[("hub-1", &locked())], Some("hub-2")).state, ProtectionState::Unknown);
     assert_eq!(StoreProtection::of(&[], None).state, ProtectionState::Unknown);
 }
 
@@ -68,7 +60,7 @@ fn a_hub_is_protected_only_if_every_node_is() {
 fn a_lock_that_is_longer_than_a_retention_is_named() {
     let says = |days: f64| {
         let node = NodeProtection { shortest_retention_days: Some(days), ..locked() };
-        StoreProtection::of(&[("hub-1", Some(&node))], None).findings.concat()
+        StoreProtection::of(&[("hub-1", &node)], None).findings.concat()
     };
     assert!(says(3.0).contains("A lock of 14 days would be longer than a retention of 3 days"));
     assert!(!says(30.0).contains("retention"));

@@ -44,14 +44,6 @@ impl Accounts {
         Principal { name: name.to_owned(), created: self.origin(name).map(|origin| origin.created) }
     }
 
-    /// Whether somebody else who gets this name could be taken for the maker of a token, or of an export at a site.
-    pub fn has_traces_of(&self, name: &str) -> bool {
-        let has_code = |codes: &BTreeMap<UserName, _>| codes.keys().any(|user| user.as_str() == name);
-        name == LOCAL_NAME
-            || self.tokens.values().any(|token| token.created_by == name)
-            || self.access_codes.values().any(has_code)
-    }
-
     /// `first`, and then the tokens that go back to it, former ones too. Each comes after its maker.
     pub fn with_descendants(&self, first: &[Principal]) -> Vec<Principal> {
         let present = self.tokens.iter().map(|(name, token)| self.descent(name, token));

@@ -191,9 +191,9 @@ fn withdrawing_the_link_that_keeps_a_case_lets_it_go_only_after_the_wait() {
 
 #[test]
 fn no_case_goes_between_a_restore_and_the_end_of_the_wait_for_resuming_deletion() {
-    for format in [LogFormat::WAITS, LogFormat::DELETION_PERMIT] {
+    for format in [LogFormat::FIRST, LogFormat::DELETION_PERMIT] {
         let mut state = waiting_hub();
-        apply_on(1, &mut state, ControlCommand::RaiseFormat { format }).unwrap();
+        state.format = format;
         apply(&mut state, add("b", case(vec![link("two", 50)]))).unwrap();
         apply(&mut state, CaseCommand::Delete { id: "b".to_owned(), by: "thief".to_owned() }).unwrap();
         let restore = ControlCommand::BeginGeneration { seen: state.generation(), salt: 1 };

@@ -151,7 +151,7 @@ fn a_request_that_came_too_late_makes_no_later_hold_certain() {
 
 #[test]
 fn a_log_that_is_shared_with_0_5_0_computes_what_that_release_does() {
-    let mut log = hub_of_format(LogFormat::LIMITED_ROLES);
+    let mut log = hub_of_format(LogFormat::SITE_WAITS);
     let before = sent(&log);
     assert!(!ask(&mut log, "1", "gus", 1, 1));
     assert_eq!(sent(&log), before);

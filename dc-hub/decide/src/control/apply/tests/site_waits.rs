@@ -41,7 +41,10 @@ fn set(log: &mut Log, settings: Settings) {
 /// Site 1 has these settings, and nothing waits.
 fn covered(mut log: Log, settings: Settings) -> Log {
     set(&mut log, settings);
-    assert!(log.state.waits().waiting.is_empty(), "nodes of an earlier release would compute another state");
+    assert!(
+        log.state.waits().waiting.is_empty(),
+        "the entries of an earlier format are replayed as they were applied"
+    );
     log.must(ControlCommand::RaiseFormat { format: LogFormat::SITE_WAITS });
     log
 }
