@@ -36,11 +36,16 @@ pub(crate) const FOOTAGE: &[&str] = &[
     "hours",
 ];
 /// Besides [`FOOTAGE`].
-pub(crate) const SETTINGS: &[&str] =
-    &["time_zone", "hub_keep_days_max", "hub_keep_gb_max", "rate_mbit_max", "tier", "priority", "encrypt"];
-/// Settings that are no columns of a sheet, since existing sheets may have such a column for another purpose. Every new key
-/// belongs here.
-pub(crate) const ONLY_IN_TOML: &[&str] = &["uplink_mbit"];
+pub(crate) const SETTINGS: &[&str] = &[
+    "time_zone",
+    "hub_keep_days_max",
+    "hub_keep_gb_max",
+    "rate_mbit_max",
+    "uplink_mbit",
+    "tier",
+    "priority",
+    "encrypt",
+];
 pub(crate) const CAMERA: &[&str] =
     &["name", "url", "sub_url", "onvif", "rate_mbit", "audio", "priority", "single_session", "transport"];
 pub(crate) const STREAM: &[&str] = &["name", "url", "transport", "quirks", "replicate", "rate_mbit"];

@@ -7,8 +7,8 @@ use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, SETTINGS};
 use crate::partner::PARTNER;
 
 const HEADER_BYTES_MAX: usize = 200;
-/// The keys that have become columns in release 0.5.0. An older sheet may have such a column, or one like it, for another purpose.
-const LATE_KEYS: &[&str] = &["hours", "encrypt"];
+/// The keys that are everyday words. A list of shops may have such a column, or one like it, for another purpose.
+const EVERYDAY_KEYS: &[&str] = &["hours", "encrypt"];
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Column {
@@ -91,9 +91,9 @@ impl Column {
         ["label", "labels"].contains(&prefix).then(|| Self::label(name))
     }
 
-    /// Whether release 0.4.0 didn't read this column.
-    pub(super) fn is_late(&self) -> bool {
-        matches!(self, Self::OfFootage(key) | Self::OfSite(key) if LATE_KEYS.contains(key))
+    /// Whether a sheet may have this column for another purpose.
+    pub(super) fn is_everyday_word(&self) -> bool {
+        matches!(self, Self::OfFootage(key) | Self::OfSite(key) if EVERYDAY_KEYS.contains(key))
     }
 
     pub(super) fn site_name() -> Self {
@@ -151,13 +151,13 @@ pub struct ColumnChoices {
 /// Returns the key that an unknown header must be a misspelling of.
 pub(super) fn misspelt(name: &str) -> Option<&'static str> {
     let mut known = [CAMERA, LOGIN, FOOTAGE, SETTINGS, &["camera", "password", "camera_networks"]].concat();
-    known.retain(|key| !LATE_KEYS.contains(key));
+    known.retain(|key| !EVERYDAY_KEYS.contains(key));
     closest_key(name, &known)
 }
 
 /// Returns the key that an unknown header resembles, although it may well be a word of its own, as `Encrypted` is.
 pub(super) fn resembled(name: &str) -> Option<&'static str> {
-    closest_key(name, LATE_KEYS)
+    closest_key(name, EVERYDAY_KEYS)
 }
 
 /// Short names resemble too many words: `date` is not `name`, and `size` is not `site`.

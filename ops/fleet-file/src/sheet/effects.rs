@@ -1,4 +1,4 @@
-//! Warns of columns that a sheet may have for another purpose, and that change what is recorded. Release 0.4.0 didn't read them.
+//! Warns of columns that a sheet may have for another purpose, and that change what is recorded.
 
 use catalog::settings::SiteSettings;
 use input::hours::Hours;

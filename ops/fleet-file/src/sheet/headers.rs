@@ -95,7 +95,7 @@ impl Headings {
         }
     }
 
-    /// Release 4acab18f made ids of `Site Name`, and didn't read `Site No`. Other ids would make new sites of those that have joined.
+    /// Makes the ids of `Site Name` and not of `Site No`. Sites have joined under such ids, and others would make new sites of them.
     fn keep_ids_from_site_name(&mut self) -> Option<String> {
         let name = self.0.iter().position(|heading| heading.name == "sitename" && heading.spare.is_some())?;
         let number = self.find_spare(&Column::Site).filter(|_| self.find(&Column::Site).is_none())?;

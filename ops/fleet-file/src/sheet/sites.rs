@@ -109,7 +109,7 @@ impl Collector<'_> {
                 Ok(doubts) => doubts
                     .iter()
                     .for_each(|doubt| self.findings.note(row.line, format!("{}: {doubt}", name()))),
-                Err(why) if column.is_late() => {
+                Err(why) if column.is_everyday_word() => {
                     let advice = "if the column means something else, give --ignore";
                     self.findings.mistake(row.line, format!("{0} {why}; {advice} '{0}'", name()));
                 }

@@ -11,7 +11,7 @@ use toml::de::DeTable;
 
 use super::parts;
 use super::table::{Entry, Table, Walker};
-use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, Login, ONLY_IN_TOML, SETTINGS, STREAM};
+use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, Login, SETTINGS, STREAM};
 use crate::mistakes::{Findings, Lines, Mistakes};
 use crate::model::{self, CameraPath, FleetFile, FleetSize, PasswordSource};
 use crate::networks;
@@ -100,9 +100,7 @@ impl Reader {
     fn profile(&mut self, table: Table<'_>, seen: &mut Seen) -> FleetProfile {
         self.walker.require(table, "[[profile]]", &["name"]);
         let mut profile = FleetProfile::default();
-        for entry in
-            self.walker.entries(table, "[[profile]]", &[&["name"], SETTINGS, ONLY_IN_TOML, FOOTAGE, LISTS])
-        {
+        for entry in self.walker.entries(table, "[[profile]]", &[&["name"], SETTINGS, FOOTAGE, LISTS]) {
             match entry.key {
                 "name" => profile.name = self.unique(entry, entry.value().text(), seen),
                 "labels" => profile.labels = self.walker.labels(entry),
@@ -123,15 +121,8 @@ impl Reader {
 
     fn site(&mut self, table: Table<'_>, login: &Login, seen: &mut Seen) -> FleetSite {
         self.walker.require(table, "[[site]]", &["id"]);
-        let known = [
-            &["id", "name", "camera_networks", "ignore_profiles"],
-            SETTINGS,
-            ONLY_IN_TOML,
-            FOOTAGE,
-            LISTS,
-            LOGIN,
-            PARTNER,
-        ];
+        let known =
+            [&["id", "name", "camera_networks", "ignore_profiles"], SETTINGS, FOOTAGE, LISTS, LOGIN, PARTNER];
         let entries = self.walker.entries(table, "[[site]]", &known);
         let mut site = FleetSite { id: self.id(&entries, seen), ..FleetSite::default() };
         let login = self.login(&entries, login);

@@ -1,8 +1,6 @@
 //! Columns that a sheet has for other purposes than Holdfast's.
 
 use super::*;
-use crate::keys::{CAMERA, FOOTAGE, LOGIN, SETTINGS};
-use crate::partner::PARTNER;
 
 fn sheet(header: &str, cell: &str) -> String {
     format!("Site;Camera;URL;{header}\nshop-7;door;rtsp://10.7.1.5/door;{cell}\n")
@@ -33,14 +31,8 @@ fn a_column_without_an_effect_is_neither_refused_nor_warned_of() {
     }
 }
 
-/// A further column would give a meaning to what existing sheets have for another purpose, or refuse it as a misspelling.
 #[test]
-fn no_key_has_become_a_column_since_release_0_5_0() {
-    let released = "keep_days_max keep_gb_max replicate replicate_sub motion motion_masks event_before_s event_after_s \
-        event_kinds events_posted onvif_events motion_sensitivity metadata card sub_rate_mbit quirks hours time_zone \
-        hub_keep_days_max hub_keep_gb_max rate_mbit_max tier priority encrypt name url sub_url onvif rate_mbit audio priority \
-        single_session transport username password_file password_env partner partner_cameras partner_stream \
-        partner_keep_days_max partner_keep_gb_max";
-    let columns = [FOOTAGE, SETTINGS, CAMERA, LOGIN, PARTNER].concat();
-    assert_eq!(columns.join(" "), released, "a new key belongs in ONLY_IN_TOML");
+fn a_sheet_sets_the_rate_of_a_sites_line() {
+    let fleet = read(sheet("Uplink Mbit", "10")).unwrap().value.file.fleet;
+    assert_eq!(fleet.sites[0].settings.site.uplink_mbit.map(f64::from), Some(10.0));
 }
