@@ -5,7 +5,6 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | `compat` | what earlier releases offered |
 //! | [`ingest`] | sites' connections, joining, holds |
 //! | [`overview`] | the same view of the hub at every node |
 //! | `report` | how well each site was recorded, and the daily mail about it |
@@ -16,7 +15,6 @@
 #![recursion_limit = "256"]
 
 pub mod api;
-mod compat;
 pub mod ingest;
 pub mod node;
 pub mod overview;

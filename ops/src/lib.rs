@@ -6,8 +6,6 @@
 //! | [`commands`] | commands for a running hub or site, and for exports |
 //! | [`help`] | the commands by task, and where to start |
 //! | [`client`] | HTTP client of hub and site |
-//! | [`compat`] | what release 2be55a4 offered |
-//! | [`spelling`] | the former spellings of `hold` and `pair` |
 //! | [`duration`] | durations as people write them |
 //! | [`terminal`] | the one way to standard output and standard error |
 
@@ -19,11 +17,9 @@ pub mod terminal;
 
 pub mod client;
 pub mod commands;
-pub mod compat;
 pub mod duration;
 pub mod help;
 pub mod init;
-pub mod spelling;
 
 #[cfg(test)]
 mod tests {

@@ -90,7 +90,6 @@ enum Command {
     /// Show or cancel waiting deletions of footage or cases
     Deletions(deletions::Args),
     /// Resume deleting old footage after `dc-hub restore`. Check `holdfast hold list` first
-    #[command(alias = "confirm-deletion")]
     ResumeDeletion(requests::ResumeDeletionArgs),
     /// Check who has access after a restore or a rebuild
     Review(review::Args),
@@ -147,9 +146,6 @@ enum Command {
     Logout(login::LogoutArgs),
     /// Print a shell completion script
     Completion(shell_help::CompletionArgs),
-    /// Run the demo on this machine, like ops/demo.sh
-    #[command(hide = true)]
-    Demo(ops::compat::DemoArgs),
     /// Ask the daemon on this machine for /healthz; the health check of the container images
     #[command(hide = true)]
     Healthz,
@@ -167,7 +163,7 @@ fn wants_json(matches: &ArgMatches) -> bool {
 
 fn main() -> ExitCode {
     let command = service::cli::stamped(Arguments::command(), stamp::commit!());
-    let words = ops::spelling::modernized(&command, std::env::args_os().collect());
+    let words = Vec::from_iter(std::env::args_os());
     let matches = ops::help::parse(command, &words);
     let done = match Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command {
         Command::Try(arguments) => trial::run(&arguments),
@@ -222,7 +218,6 @@ fn main() -> ExitCode {
         Command::Login(arguments) => arguments.run(),
         Command::Logout(arguments) => arguments.run(),
         Command::Completion(arguments) => arguments.run(Arguments::command()).map(|()| true),
-        Command::Demo(arguments) => arguments.run(),
         Command::Healthz => ops::commands::healthz::run().map(|()| true),
         Command::ManualPages(arguments) => arguments.run(Arguments::command()).map(|()| true),
     };

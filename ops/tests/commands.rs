@@ -113,9 +113,8 @@ impl Hub {
         let only_footage = vec!["shop-7".to_owned(), "shop-8".to_owned()];
         let status = HubStatus { name: "hub-1".to_owned(), only_footage, ..HubStatus::default() };
         let status_of_scrub = Arc::<scrub::ScrubStatus>::default();
-        let rules = scrub::plan::ScrubRules { period: None, rate_max: 1e9 };
         let nobody = scrub::RepairSource::Nobody(TombstoneDestination::Vault(archive::random_origin_id()));
-        let settings = scrub::ScrubSettings { rules, repair_source: nobody };
+        let settings = scrub::ScrubSettings { period: None, repair_source: nobody };
         let workers = Workers::default();
         let scrub = scrub::start(&scene.archive, settings, status_of_scrub.clone(), &workers).unwrap();
         let listed = workers.clone();
@@ -530,12 +529,10 @@ async fn doubtful_input_keeps_its_meaning_and_gets_a_note() {
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_url_or_a_multicast_file_nothing_is_printed_but_the_reason() {
     let hub = Hub::new().await;
-    let cases: [(&[&str], &str); 4] = [
+    let cases: [(&[&str], &str); 3] = [
         (&["url", "shop-8", "door"], "is off: add an [rtsp] section"),
         (&["url", "shop-8", "till-1"], "no camera `till-1` of site `shop-8`"),
         (&["sdp", "shop-8", "door", "--stream", "sub"], "has no stream `sub`; it has: main"),
-        // This hub lacks the route, like those of earlier releases.
-        (&["sdp", "shop-8", "door"], "runs a release without multicast"),
     ];
     for (arguments, reason) in cases {
         let ran = hub.run(&[&["camera"], arguments].concat()).await;

@@ -218,10 +218,16 @@ pub(crate) fn operations() -> OpenApiRouter<Arc<SiteAuthenticator>> {
     ))
 }
 
-/// How to sign in here, and the server's time
+/// How to sign in here, and the server's time and version
 #[utoipa::path(get, path = "/about", tag = "accounts", responses((status = 200, body = SignInOptions)))]
 async fn get_about() -> Json<SignInOptions> {
-    Json(SignInOptions { is_hub: false, has_openid: false, is_new: false, now_us: wire::clock::wall() })
+    Json(SignInOptions {
+        is_hub: false,
+        has_openid: false,
+        is_new: false,
+        now_us: wire::clock::wall(),
+        version: wire::version::VERSION.to_owned(),
+    })
 }
 
 /// Stay signed in for another 12 hours. Only for accounts that may do nothing but watch live pictures

@@ -7,11 +7,11 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use wire::UnixMicros;
-use wire::discover::{AddressCache, Discovery, DnsAnswer, DnsConfig, HubAddress};
+use wire::discover::{AddressCache, Discovery, DnsAnswer, HubAddress};
 
 /// Resolves `hub` and caches the answer in the file `cache`.
-pub(crate) fn cached_discovery(hub: &HubAddress, dns: &DnsConfig, cache: PathBuf) -> Discovery {
-    Discovery::new(hub.clone(), dns.clone(), wire::clock::seed()).with_cache(CacheFile::new(cache))
+pub(crate) fn cached_discovery(hub: &HubAddress, cache: PathBuf) -> Discovery {
+    Discovery::new(hub.clone(), wire::clock::seed()).with_cache(CacheFile::new(cache))
 }
 
 /// It is only a hint, so it isn't synced. A damaged file, or one for another hub, is ignored.

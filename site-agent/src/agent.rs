@@ -92,7 +92,6 @@ async fn run_until(
     let hub = HubAccess::load(&config, &workers)?;
 
     let agent = Agent::open(config, &login_history, hub, workers).await?;
-    agent.config.now().release.remember(agent.archive.dir());
     let runs = Arc::new(Runs::begin(agent.archive.dir()));
     let config_file = reloads.1.clone();
     let disks = agent.watch_disks()?;
@@ -374,7 +373,7 @@ impl Agent {
         let settings = retention::RetentionSettings {
             rules: Arc::new(rules),
             holds: self.holds.clone(),
-            ballast_bytes: self.config.now().archive.ballast_bytes,
+            ballast_bytes: archive::settings::defaults::BALLAST_BYTES,
             writer: TombstoneDestination::Run(origin),
         };
         retention::start_erasure(&self.archive, settings.clone(), &self.workers);
@@ -386,7 +385,7 @@ impl Agent {
             Some(_) => RepairSource::Hub,
             None => RepairSource::Nobody(TombstoneDestination::Run(origin)),
         };
-        let settings = scrub::ScrubSettings { rules: self.config.now().archive.scrub, repair_source };
+        let settings = scrub::ScrubSettings { period: self.config.now().archive.scrub, repair_source };
         Ok(scrub::start(&self.archive, settings, self.scrub.clone(), &self.workers)?)
     }
 

@@ -180,7 +180,7 @@ impl AgentApiSources {
         let intake = serve::EventIntake::new(serve::IntakePlace::Site { run: self.origin, zone });
         let posted = intake.clone();
         let callers = SiteCallers { people: authenticator.clone(), config: self.config.clone() };
-        let (workers, release) = (self.workers.clone(), self.config.now().release);
+        let workers = self.workers.clone();
         let cameras = provision::routes().with_state(Arc::new(self.cameras.clone()));
         let served = ApiSources {
             archive: self.archive.clone(),
@@ -222,7 +222,6 @@ impl AgentApiSources {
             topics: Vec::new(),
             not_ready: Arc::new(|| None),
             workers: workers.clone(),
-            release,
         };
         let api = serve::daemon_api(served, extras, None);
         let rtsp = rtsp.map(|rtsp| rtsp.start(api.viewing, &workers));

@@ -20,6 +20,7 @@ use service::startup::{report, run_all_checks};
 use site_agent::config::{self, SiteConfig};
 use site_agent::support::RestartRequested;
 use site_agent::{agent, gateway, join, signing, startup, storage};
+use tokio::signal::unix::SignalKind;
 
 fn main() -> ExitCode {
     service::allocator::share_one_heap();
@@ -171,7 +172,7 @@ async fn run(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
     let config = cli::require_valid_config(file, startup::load_for_start(file))?;
     service::allocator::keep_returning_free_memory(std::time::Duration::from_secs(60));
-    let stop = cli::stop_or_restart_signal(&config.release.restart_signals())?;
-    let reloads = Signals::listen(&config.release.reload_signals())?;
+    let stop = cli::stop_or_restart_signal(&[SignalKind::user_defined2()])?;
+    let reloads = Signals::listen(&[SignalKind::user_defined1(), SignalKind::hangup()])?;
     agent::run(config, (reloads, file.to_owned()), stop).await
 }

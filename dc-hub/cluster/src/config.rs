@@ -5,7 +5,6 @@
 mod acme;
 pub mod address_map;
 mod approvals;
-mod compat;
 mod control;
 pub mod defaults;
 mod drill;
@@ -26,19 +25,16 @@ use archive::disks::DiskConfig;
 use archive::settings::disks;
 use archive::settings::disks::DiskSection;
 use retention::plan::RetentionPolicy;
-use scrub::plan::ScrubRules;
 use serde::Deserialize;
-use service::compat::{CompatibilitySection, Release};
 use service::config::check::Validator;
 use service::config::identity::{IdentityDefaults, IdentitySection};
-use service::config::loader::WithOldKeys;
 use service::config::values::{Flag, Integer, Number, Text};
 use service::config::{HttpConfig, HttpSection, IdentityFiles, ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
 use store::{StoreSection, StoreSettings};
 use wire::id::check_slug;
+use wire::transport::QuicThreads;
 use wire::transport::runtime::HUB_THREADS_MAX;
-use wire::transport::{CongestionAlgorithm, QuicThreads, TransportSettings};
 
 pub use acme::AcmeConfig;
 pub use address_map::{AddressRule, CameraAddressPolicy};
@@ -50,7 +46,6 @@ pub use policy::StandbyPolicy;
 pub use service::config::{ConfigProblem, report};
 
 use acme::AcmeSection;
-use compat::OldKeys;
 use control::ControlSection;
 use drill::DrillSection;
 use openid::OpenIdSection;
@@ -77,8 +72,6 @@ pub struct HubConfig {
     pub standby: CameraAddressPolicy,
     /// Standby capacity and failback policy.
     pub policy: StandbyPolicy,
-    /// How long a standby keeps authority at least, while this node leads.
-    pub failback_active_min: Duration,
     /// What standbys here may run.
     pub modules: Vec<::modules::Module>,
     /// How many of them run at once, over all cameras.
@@ -99,7 +92,6 @@ pub struct HubConfig {
     pub alerts: AlertSettings,
     /// Which events are alarms.
     pub alarms: Vec<alert::events::AlarmRule>,
-    pub release: Release,
 }
 
 /// Which node this is.
@@ -109,8 +101,6 @@ pub struct NodeConfig {
     pub name: String,
     /// The UDP address that sites connect to.
     pub listen: SocketAddr,
-    /// For what it sends to sites.
-    pub congestion: CongestionAlgorithm,
     /// How many send and receive its packets.
     pub threads: u8,
     /// Where browsers reach the hub, for the links in alerts.
@@ -130,12 +120,8 @@ pub struct VaultConfig {
     pub site_keep_days_min: f64,
     /// For how long a change through the API waits before it deletes. `None` if the file doesn't say, which means 0.
     pub shorten_after: Option<Duration>,
-    /// How often everything is re-read.
-    pub scrub: ScrubRules,
-    /// The size of the reserve file, which is deleted when a disk is full.
-    pub ballast_bytes: u64,
-    /// Size at which the journal of unfinished segments begins a new file.
-    pub journal_file_bytes: u64,
+    /// How often everything is re-read. `None`: only on request.
+    pub scrub: Option<Duration>,
 }
 
 /// Limits for sites, so that none can exhaust what the others need.
@@ -184,7 +170,6 @@ pub const HUB_SECTIONS: &[&str] = &[
     "mail",
     "ping",
     "report",
-    "compatibility",
 ];
 
 /// The current configuration, which a reload replaces.
@@ -202,7 +187,7 @@ pub fn load_hub_with_env(
     file: &Path,
     env: impl Iterator<Item = (String, String)>,
 ) -> ValidationResult<HubConfig> {
-    let (found, file) = loader::load_with_old_keys(file, env).into_validator();
+    let (found, file) = loader::load(file, env).into_validator();
     match file {
         Some(file) => check(file, found),
         None => found.finish(None),
@@ -240,7 +225,6 @@ struct HubFile {
     mail: Option<MailSection>,
     ping: Option<PingSection>,
     report: Option<ReportSection>,
-    compatibility: Option<CompatibilitySection>,
 }
 
 #[derive(Deserialize, Default)]
@@ -282,6 +266,8 @@ struct VaultSection {
 struct LimitsSection {
     sites_max: Option<Integer>,
     vault_gb_per_site_max: Option<Number>,
+    tail_mb_per_site_max: Option<Integer>,
+    ledgers_per_site_max: Option<Integer>,
 }
 
 const IDENTITY: IdentityDefaults =
@@ -297,8 +283,7 @@ fn public_url(text: &str) -> Result<input::Noted<url::Url>, String> {
     }
 }
 
-fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> ValidationResult<HubConfig> {
-    let WithOldKeys { present: file, old, has_old_keys } = file;
+fn check(file: HubFile, mut check: Validator) -> ValidationResult<HubConfig> {
     let section = file.hub.unwrap_or_default();
     let name = section.name.map_or_else(|| defaults::HUB_NAME.to_owned(), |name| name.0);
     let name = check.parsed("hub.name", &name, |name| check_slug(name).map(|()| name.to_owned()));
@@ -328,8 +313,6 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             Duration::from_secs(check.integer("vault.shorten_after_s", Some(stated), 0, range))
         }),
         scrub: scrub::settings::scrub_interval("vault", section.scrub_days, &mut check),
-        ballast_bytes: defaults::BALLAST_BYTES,
-        journal_file_bytes: defaults::JOURNAL_FILE_BYTES,
     };
 
     let store = file.store.and_then(|section| section.check(&mut check));
@@ -341,9 +324,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
         };
         check.warn("store.lock_days", format!("is longer than vault.keep_days_max, so {effect}"));
     }
-    let release = file.compatibility.unwrap_or_default().check(&vault.dir, has_old_keys, &mut check);
-    let http =
-        file.http.unwrap_or_default().check(defaults::HUB_HTTP_LISTEN, release == Release::First, &mut check);
+    let http = file.http.unwrap_or_default().check(defaults::HUB_HTTP_LISTEN, &mut check);
     let http_listen = http.as_ref().map(|http| http.listen);
     let acme = file.acme.and_then(|section| section.check(listen, http_listen, &mut check));
     let has_certificate = http.as_ref().is_none_or(|http| http.tls.is_some());
@@ -365,8 +346,8 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let keep_days = check.number("audit.keep_days", keep_days, defaults::AUDIT_KEEP_DAYS_RANGE);
     let audit_keep = Duration::from_secs_f64(keep_days.unwrap_or(defaults::AUDIT_KEEP_DAYS) * 86_400.0);
     let mut config = (|| {
-        let (congestion, threads) = (TransportSettings::default().congestion, threads.try_into().ok()?);
-        let hub = NodeConfig { name: name?, listen: listen?, congestion, threads, public_url };
+        let threads = threads.try_into().ok()?;
+        let hub = NodeConfig { name: name?, listen: listen?, threads, public_url };
         Some(HubConfig {
             hub,
             identity,
@@ -378,7 +359,6 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             limits,
             standby: standby.addresses,
             policy: standby.policy,
-            failback_active_min: Duration::ZERO,
             modules: Vec::new(),
             modules_max: standby.modules_max,
             drills,
@@ -390,11 +370,9 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             openid,
             alerts,
             alarms,
-            release,
         })
     })();
     if let Some(config) = &mut config {
-        old.apply(config, &mut check);
         config.modules = modules::check(file.module.unwrap_or_default(), config, &mut check);
     }
     check.finish(config)
@@ -405,10 +383,22 @@ fn limits(section: LimitsSection, check: &mut Validator) -> PerSiteLimits {
     let sites = check.integer("limits.sites_max", section.sites_max, default, range);
     let vault_gb =
         check.number("limits.vault_gb_per_site_max", section.vault_gb_per_site_max, defaults::KEEP_GB_RANGE);
+    let tail_mb = check.integer(
+        "limits.tail_mb_per_site_max",
+        section.tail_mb_per_site_max,
+        defaults::TAIL_MB_PER_SITE_MAX,
+        defaults::TAIL_MB_PER_SITE_RANGE,
+    );
+    let ledgers = check.integer(
+        "limits.ledgers_per_site_max",
+        section.ledgers_per_site_max,
+        defaults::LEDGERS_PER_SITE_MAX,
+        defaults::LEDGERS_PER_SITE_RANGE,
+    );
     PerSiteLimits {
         sites_max: usize::try_from(sites).unwrap_or(usize::MAX),
-        ledgers_per_site_max: defaults::LEDGERS_PER_SITE_MAX,
-        tail_bytes_per_site_max: defaults::TAIL_BYTES_PER_SITE_MAX,
+        ledgers_per_site_max: usize::try_from(ledgers).unwrap_or(usize::MAX),
+        tail_bytes_per_site_max: tail_mb.saturating_mul(1 << 20),
         memory_bytes: defaults::memory_bytes(sites),
         vault_bytes_per_site_max: vault_gb.map(|gb| (gb * 1e9) as u64),
     }
@@ -474,7 +464,7 @@ mod tests {
 
     #[test]
     fn all_problems_are_found_at_once() {
-        let text = "[hub]\nname = \"Hub 1\"\nlisten = \"7443\"\n[vault]\njournal_mb = -1\nscrub_days = \"many\"\n[limits]\nsite_max = 3\n\
+        let text = "[hub]\nname = \"Hub 1\"\nlisten = \"7443\"\n[vault]\nshorten_after_s = -1\nscrub_days = \"many\"\n[limits]\nsite_max = 3\n\
                     [identity]\nkey = \"nowhere.pem\"\n";
         let (_folder, outcome) = load(text, &[("HOLDFAST__LIMITS__SITES_MAX", "0")]);
         let problems = outcome.unwrap_err();
@@ -488,28 +478,29 @@ mod tests {
                 "hub.name",
                 "identity.key",
                 "limits.site_max",
-                "vault.journal_mb",
                 "vault.scrub_days",
+                "vault.shorten_after_s",
             ]
         );
     }
 
     #[test]
-    fn keys_of_release_2be55a4_have_their_effect() {
-        let text = "[hub]\ncongestion = \"cubic\"\n[http]\nlisten = \"0.0.0.0:8080\"\n[failback]\nactive_min_s = 900\n\
-                    [vault]\ndir = \"vault\"\njournal_mb = 8\nballast_mb = 5\nscrub_mb_s_max = 3\n\
-                    [limits]\nledgers_per_site_max = 20\ntail_mb_per_site_max = 9\n";
-        let (HubConfig { hub, vault, limits, failback_active_min, release, .. }, warnings) =
-            load(text, &[]).1.unwrap();
-        assert_eq!((release, hub.congestion), (Release::First, CongestionAlgorithm::Cubic));
-        assert_eq!(
-            (vault.journal_file_bytes, vault.ballast_bytes, vault.scrub.rate_max),
-            (8 << 20, 5_000_000, 3e6)
-        );
+    fn the_limits_of_one_site_can_be_set() {
+        let text = "[limits]\nledgers_per_site_max = 20\ntail_mb_per_site_max = 9\n";
+        let (HubConfig { limits, .. }, warnings) = load(text, &[]).1.unwrap();
         assert_eq!((limits.ledgers_per_site_max, limits.tail_bytes_per_site_max), (20, 9 << 20));
-        assert_eq!(failback_active_min, Duration::from_secs(900));
-        let keys: Vec<_> = warnings.iter().map(|warning| warning.key.as_str()).collect();
-        assert_eq!(keys, ["compatibility.release", "http.listen"]);
+        assert_eq!(warnings, []);
+    }
+
+    #[test]
+    fn an_unknown_section_is_refused_if_it_sets_something_or_looks_misspelt() {
+        assert_eq!(load("[retired]\n# key = 1\n[vault.retired]\n", &[]).1.unwrap().1, []);
+        for (text, key) in
+            [("[retired]\nkey = 1\n", "retired"), ("[rstp]\n", "rstp"), ("[[retired]]\n", "retired")]
+        {
+            let problems = load(text, &[]).1.unwrap_err();
+            assert_eq!(Vec::from_iter(problems.iter().map(|problem| &problem.key)), [key]);
+        }
     }
 
     #[test]

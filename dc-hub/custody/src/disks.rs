@@ -54,13 +54,13 @@ impl DiskUpkeep {
         let settings = RetentionSettings {
             rules: upkeep.rules_for_deleting(),
             holds: upkeep.holds.clone(),
-            ballast_bytes: config.vault.ballast_bytes,
+            ballast_bytes: archive::settings::defaults::BALLAST_BYTES,
             writer: TombstoneDestination::Vault(vault.origin()),
         };
         retention::start_erasure(archive, settings.clone(), workers);
         let retention = retention::start(archive, settings, upkeep.retention_status.clone(), workers)?;
         let settings = ScrubSettings {
-            rules: config.vault.scrub,
+            period: config.vault.scrub,
             repair_source: RepairSource::Site(TombstoneDestination::Vault(vault.origin())),
         };
         let scrub = scrub::start(archive, settings, upkeep.scrub_status.clone(), workers)?;

@@ -49,7 +49,6 @@ use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
 use crate::api::other_nodes::stills::HubStills;
 use crate::api::support::{self, SupportApi};
-use crate::compat;
 use crate::ingest::downlink::Downlink;
 use crate::ingest::joining::{self, JoinService};
 use crate::overview::HubView;
@@ -192,11 +191,7 @@ pub(crate) async fn start(
     let watched = node_status.clone();
     let watched: StatusSource = Arc::new(move || watched.status());
     alerts::watch::start(&alerts, watched.clone(), workers);
-    let more = more.merge(silences::routes().with_state(silences::SilenceApi::new(
-        &alerts,
-        watched,
-        config.release,
-    )));
+    let more = more.merge(silences::routes().with_state(silences::SilenceApi::new(&alerts, watched)));
     let more =
         more.merge(support::routes().with_state(SupportApi::start(provisioner, node_status.clone(), relay)));
     let more = more.merge(alerts::alarms::routes().with_state(alerts.clone()));
@@ -222,7 +217,7 @@ pub(crate) async fn start(
         role: DaemonRole::Hub,
     };
     let topics = crate::api::topics::all(log, hub, downlink.fetch_requests.clone());
-    let long_labels = compat::api::long_labels(log.clone());
+    let long_labels = long_labels(log.clone());
     let accounts = Arc::new(AccountService::new(log.clone(), token, config.openid.clone(), cases.exports()));
     accounts::requirements::follow(node, &accounts);
     let cases: Arc<dyn HubCases> = Arc::new(cases);
@@ -257,7 +252,6 @@ pub(crate) async fn start(
         topics,
         not_ready: Arc::new(move || ready.not_ready_reason()),
         workers: workers.clone(),
-        release: config.release,
     };
     let DaemonApi { router, relayed, viewing } = serve::daemon_api(served, extras, Some(other_nodes.clone()));
     let stills = HubStills { nodes: other_nodes.clone(), api: relayed.clone() };
@@ -265,7 +259,6 @@ pub(crate) async fn start(
     alerts::events::start(&alerts, vault.archive(), Arc::new(picture), workers);
     report::mail::ReportMailer { reporter, survey: relayed.survey(), alerts }.start(workers);
     other_nodes.serve(relayed, tails);
-    let router = compat::api::translated(router, config.failback_active_min);
     let rtsp = rtsp.map(|rtsp| rtsp.start(viewing, workers));
     let shutdown = workers.shutdown_token();
     Ok(workers.spawn_graceful("HTTP API", |worker| async move {
@@ -284,6 +277,14 @@ pub(crate) async fn start(
     }))
 }
 
+/// Finds the stored labels that are longer than a new one may be. Release 0.3.0 has stored labels of any length.
+fn long_labels(log: control_log::ControlLog) -> serve::LongLabelsFn {
+    Arc::new(move |bytes| {
+        let state = log.state();
+        state.accounts().label_values().filter(|value| value.len() > bytes).cloned().collect()
+    })
+}
+
 /// The operations that only a hub has.
 fn routes(downlink: &Downlink, storage: &Storage, quorum: &Quorum, drills: &DrillService) -> OpenApiRouter {
     let Downlink { vault, sites, .. } = downlink;
@@ -296,10 +297,8 @@ fn routes(downlink: &Downlink, storage: &Storage, quorum: &Quorum, drills: &Dril
     };
     quorum::http::routes()
         .with_state(quorum.clone())
-        .layer(axum::middleware::from_fn(compat::api::wish_as_action))
         .merge(people::review::routes().with_state(quorum.log().clone()))
         .merge(drills::http::routes().with_state(drills.clone()))
-        .merge(compat::api::routes().with_state(drills.clone()))
         .merge(serve::overview::reconcile::routes().with_state(backlog))
         .merge(scrubs::routes().with_state(scrubs))
 }

@@ -53,13 +53,10 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
         "hub.name": hub.name,
         "hub.listen": hub.listen,
         "hub.network_threads": hub.threads,
-        "hub.congestion": hub.congestion,
         "control": control,
         "vault.dir": vault.dir,
         "vault.disk": vault.disks,
         "vault.scrub_days": vault.scrub,
-        "vault.ballast_mb": vault.ballast_bytes,
-        "vault.journal_mb": vault.journal_file_bytes,
         "store": store,
         "http.listen": http.listen,
         "http.certificate": http.tls,
@@ -77,8 +74,6 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
         "standby.domain": policy.domain,
         "standby.uplink_mbit": policy.uplink_bps,
         "failback": policy.failback,
-        "failback.active_min_s": failback_active_min,
-        "compatibility.release": release,
     });
     if !differs_in_uplink {
         restart.keep_running_value(

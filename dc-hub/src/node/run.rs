@@ -309,10 +309,9 @@ impl Node {
         let vault = Vault::open_signed(
             &config.vault.dir,
             &config.vault.disks,
-            config.vault.journal_file_bytes,
+            cluster::config::defaults::JOURNAL_FILE_BYTES,
             signer,
         )?;
-        config.release.remember(&config.vault.dir);
         vault.set_site_quota(config.limits.vault_bytes_per_site_max);
         let (gateways, lists_dir) = (Arc::<Gateways>::default(), config.vault.dir.join(CAMERA_LISTS_DIR));
         let camera_lists = Arc::new(CameraLists::load(&lists_dir, gateways.clone()));
@@ -365,8 +364,7 @@ impl Node {
         let policies = Arc::new(policies.context("read replication policies")?);
         let tails = Arc::new(HubTails::new(self.vault.clone(), self.live.clone()));
         let fetch_requests =
-            FetchRequests::open(archive.read_only(), tails, policies.clone(), config.vault.dir.clone())
-                .like(config.release);
+            FetchRequests::open(archive.read_only(), tails, policies.clone(), config.vault.dir.clone());
         let sites = Arc::<SiteRegistry>::default();
         Ok(Downlink {
             vault: self.vault.clone(),

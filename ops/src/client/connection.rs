@@ -71,7 +71,7 @@ impl Dialer {
         )
     }
 
-    /// Sites and earlier releases lack `/readyz`, so any answer but a server's error counts as yes.
+    /// A proxy may not pass `/readyz` on, so any answer but a server's error counts as yes.
     pub(super) fn is_ready(&self, address: SocketAddr) -> Result<bool, Error> {
         let config = self.config().timeout_global(Some(ALIVE_WITHIN)).build();
         let agent = Agent::with_parts(config, DefaultConnector::new(), Pinned(address));

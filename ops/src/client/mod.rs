@@ -6,42 +6,57 @@ mod failover;
 mod tests;
 mod token;
 mod typed;
+mod version;
 
 use std::fmt;
 use std::io::{self, Read};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use api::error::{ErrorBody, ErrorKind};
 use api::footage::Coverage;
 use input::pem::Pem;
-use serde::Deserialize;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use service::compat::Release;
 use ureq::http::{HeaderMap, Method, Request, Response, header};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use wire::UnixMicros;
 
-use crate::compat;
 use connection::Dialer;
 pub(crate) use failover::Lost;
 use failover::{Effect, Failover, Stage};
 pub(crate) use token::{SESSION, TOKEN_HINT, Token, TokenResult, read_token_file};
 pub(crate) use typed::Verbatim;
+use version::Daemon;
 
 /// The largest answer that is read into memory; downloads are not limited.
 const ANSWER_BYTES_MAX: u64 = 256 << 20;
 /// Smaller clock differences are ignored: the `Date` header has whole seconds.
 const SAME_CLOCK: Duration = Duration::from_secs(2);
+/// The characters that a URL's path and query can't have as they are.
+const NOT_IN_URL: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'#')
+    .add(b'<')
+    .add(b'>')
+    .add(b'\\')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}');
 
 pub struct Client {
     base: String,
     token: TokenResult,
     dialer: Arc<Dialer>,
     route: Route,
+    /// What the daemon has said of itself before the first request. `None` in a client that doesn't ask.
+    daemon: Option<OnceLock<Daemon>>,
 }
 
 enum Route {
@@ -84,7 +99,6 @@ pub(crate) struct Answer<T = Value> {
     pub(crate) value: T,
     /// The current time by the daemon's clock.
     pub(crate) now: UnixMicros,
-    pub(crate) release: Release,
 }
 
 /// An error response.
@@ -93,8 +107,6 @@ pub(crate) struct ApiError {
     message: String,
     /// If nothing was recorded: why not.
     pub(crate) coverage: Option<Coverage>,
-    /// The daemon has no such operation.
-    pub(crate) is_unknown_path: bool,
     /// Only those that commands act on.
     pub(crate) kind: Option<ErrorKind>,
 }
@@ -131,7 +143,7 @@ impl Client {
         let provider = wire::crypto_provider();
         let tls = TlsConfig::builder().root_certs(roots).unversioned_rustls_crypto_provider(provider);
         let dialer = Arc::new(Dialer { base: base.clone(), tls: tls.build(), silence });
-        Self { base, token, route: Route::Direct(dialer.agent()), dialer }
+        Self { base, token, route: Route::Direct(dialer.agent()), dialer, daemon: None }
     }
 
     /// Makes it look for a living node among the name's addresses, and wait for one behind a load balancer.
@@ -173,13 +185,8 @@ impl Client {
     /// Like [`Self::ask`], for a typed answer. `what` names it in the error.
     pub(crate) fn get_typed<T: DeserializeOwned>(&self, what: &str, path: &str) -> anyhow::Result<Answer<T>> {
         let (headers, text) = self.send(Method::GET, path, None)?;
-        let value = serde_json::from_str(&text).map_err(|error| {
-            match compat::explain_old_answer(&self.base, &serde_json::from_str(&text).unwrap_or_default()) {
-                Some(message) => anyhow!(message),
-                None => anyhow!(error).context(self.unexpected(&format!("no {what}"))),
-            }
-        })?;
-        Ok(Answer { value, now: now(&headers, wire::clock::wall()), release: compat::release(&headers) })
+        let value = serde_json::from_str(&text).with_context(|| self.unexpected(&format!("no {what}")))?;
+        Ok(Answer { value, now: now(&headers, wire::clock::wall()) })
     }
 
     /// GET of a text below `/api/v1`.
@@ -255,11 +262,7 @@ impl Client {
 
     /// A mistyped name in `path` reaches the daemon, which says what is wrong with it.
     fn url(&self, path: &str) -> String {
-        let encode = |byte: u8| match byte.is_ascii_graphic() && !b"\"#<>\\^`{|}".contains(&byte) {
-            true => char::from(byte).to_string(),
-            false => format!("%{byte:02X}"),
-        };
-        self.base.clone() + &path.bytes().map(encode).collect::<String>()
+        format!("{}{}", self.base, utf8_percent_encode(path, NOT_IN_URL))
     }
 
     fn send(&self, method: Method, path: &str, body: Option<&Value>) -> anyhow::Result<(HeaderMap, String)> {
@@ -269,8 +272,18 @@ impl Client {
         })
     }
 
-    /// Gives a successful response to `take`, which is called again if it fails with [`Lost`] and the call only reads.
+    /// Like [`Self::exchange_unchecked`], once the daemon's version is known to be new enough.
     fn exchange<T>(
+        &self,
+        call: &Call,
+        take: impl Fn(Response<ureq::Body>) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        self.check_version()?;
+        self.exchange_unchecked(call, take)
+    }
+
+    /// Gives a successful response to `take`, which is called again if it fails with [`Lost`] and the call only reads.
+    fn exchange_unchecked<T>(
         &self,
         call: &Call,
         take: impl Fn(Response<ureq::Body>) -> anyhow::Result<T>,
@@ -372,23 +385,19 @@ impl Client {
         let mut text = String::new();
         let reader = response.into_body().into_with_config().limit(ANSWER_BYTES_MAX).reader();
         let _ = reader.take(ANSWER_BYTES_MAX).read_to_string(&mut text);
-        let body: Value = serde_json::from_str(&text).unwrap_or_default();
         let base = &self.base;
-        let Some(error) = ErrorBody::deserialize(&body).ok().filter(ErrorBody::is_from_holdfast) else {
-            let message = match compat::explain_old_answer(base, &body) {
-                Some(message) => message,
-                None if (502..=504).contains(&status.as_u16()) => {
+        let Some(error) = serde_json::from_str(&text).ok().filter(ErrorBody::is_from_holdfast) else {
+            let message = match status.as_u16() {
+                502..=504 => {
                     let message = format!("the proxy at {base} gets no answer from the daemon: {status}.");
                     return Lost::in_the_answer(message).into();
                 }
-                None if status.as_u16() == 413 => format!(
+                413 => format!(
                     "the proxy at {base} refuses so large a request: {status}. In nginx, set `client_max_body_size 0`."
                 ),
-                None => self.unexpected(&format!("{status}")),
+                _ => self.unexpected(&format!("{status}")),
             };
-            let (coverage, is_unknown_path) =
-                (compat::coverage_of_error(&body), body["error"] == "no such path");
-            return ApiError { message: clean(&message), coverage, is_unknown_path, kind: None }.into();
+            return ApiError { message: clean(&message), coverage: None, kind: None }.into();
         };
         if error.is(ErrorKind::CodeNeeded) {
             return CodeNeeded.into();
@@ -399,6 +408,9 @@ impl Client {
         let is_unknown_path =
             error.is(ErrorKind::NotFound) && error.detail.contains("is not part of the API");
         let message = match &self.token {
+            _ if is_unknown_path && self.is_at_site() => {
+                format!("{base} is a site: ask a hub node, with --at")
+            }
             _ if !error.is(ErrorKind::NotSignedIn) => error.detail,
             Err(none) => none.clone(),
             Ok(token) if token.from == SESSION => {
@@ -410,13 +422,7 @@ impl Client {
             }
         };
         // A refused fleet has one line for each mistake.
-        ApiError {
-            message: clean(&message.replace('\n', "; ")),
-            coverage: error.coverage,
-            is_unknown_path,
-            kind,
-        }
-        .into()
+        ApiError { message: clean(&message.replace('\n', "; ")), coverage: error.coverage, kind }.into()
     }
 
     /// The message for a server that is probably not Holdfast.

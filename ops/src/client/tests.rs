@@ -50,10 +50,14 @@ fn client(addresses: &[SocketAddr]) -> Client {
 }
 
 #[test]
-fn nodes_that_are_paused_or_not_ready_are_skipped_and_one_without_readyz_is_not() {
-    let [paused, unready, old] = [Server::new(&[]), Server::new(&[NO_NODE]), Server::new(&[NO_ROUTE, OK])];
-    assert_eq!(client(&[paused.address, unready.address, old.address]).get("/status").unwrap(), json!({}));
-    assert_eq!(old.requests(), ["GET /readyz", "GET /api/v1/status"]);
+fn nodes_that_are_paused_or_not_ready_are_skipped_and_one_that_refuses_the_probe_is_not() {
+    let [paused, unready, refusing] =
+        [Server::new(&[]), Server::new(&[NO_NODE]), Server::new(&[NO_ROUTE, OK])];
+    assert_eq!(
+        client(&[paused.address, unready.address, refusing.address]).get("/status").unwrap(),
+        json!({})
+    );
+    assert_eq!(refusing.requests(), ["GET /readyz", "GET /api/v1/status"]);
 }
 
 #[test]
@@ -99,6 +103,30 @@ fn a_change_goes_to_another_node_if_the_last_one_is_gone_before_it_is_sent() {
     client.get("/users").unwrap();
     client.delete("/users/ada").unwrap();
     assert_eq!(second.requests(), ["GET /readyz", "DELETE /api/v1/users/ada"]);
+}
+
+#[test]
+fn a_daemon_that_is_too_old_gets_no_request() {
+    const ABOUT: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"is_hub\":true}";
+    const OLD: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"info\":{\"version\":\"0.5.0\"}}";
+    let hub = Server::new(&[ABOUT, OLD, OK]);
+    let error = client(&[hub.address]).with_version_check().delete("/users/ada").unwrap_err().to_string();
+    assert!(error.contains("runs version 0.5.0, and this command needs 0.6.0 or later"), "{error}");
+    assert_eq!(hub.requests(), ["GET /api/v1/about", "GET /api/v1/openapi.json"]);
+}
+
+#[test]
+fn the_version_is_asked_once_and_compared_by_its_numbers() {
+    const ABOUT: &str =
+        "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"is_hub\":true,\"version\":\"0.10.0\"}";
+    let hub = Server::new(&[ABOUT, OK, OK]);
+    let client = client(&[hub.address]).with_version_check();
+    client.get("/users").unwrap();
+    client.get("/sites/Köln Süd?search=a%20b").unwrap();
+    assert_eq!(
+        hub.requests(),
+        ["GET /api/v1/about", "GET /api/v1/users", "GET /api/v1/sites/K%C3%B6ln%20S%C3%BCd?search=a%20b"]
+    );
 }
 
 #[test]

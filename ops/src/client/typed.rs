@@ -2,14 +2,13 @@
 
 use std::ops::Deref;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 use ureq::http::Method;
 
 use super::{Answer, Client};
-use crate::compat::{self, List};
 
 /// An answer that is read as `T`, but written as it came: `--json` passes on the members that only another release knows.
 #[derive(Clone, Debug)]
@@ -54,13 +53,9 @@ impl Client {
 
     /// All pages of an answer as one: their lists are joined, and `next` is left out.
     pub(crate) fn fetch_pages<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Verbatim<T>> {
-        let read = |whole| serde_json::from_value(whole).with_context(|| self.unexpected("no list"));
         let (mut all, mut address) = (Map::new(), path.to_owned());
         loop {
-            let mut page = match self.get_typed::<List<Map<String, Value>, Value>>("list", &address)?.value {
-                List::Page(page) => page,
-                List::Plain(items) => return read(items.into()),
-            };
+            let mut page = self.get_typed::<Map<String, Value>>("list", &address)?.value;
             let next = page.remove("next");
             for (name, member) in page {
                 match (all.entry(name).or_insert(Value::Null), member) {
@@ -72,7 +67,7 @@ impl Client {
             let cursor: String = url::form_urlencoded::byte_serialize(next.as_bytes()).collect();
             address = format!("{path}{}cursor={cursor}", if path.contains('?') { '&' } else { '?' });
         }
-        read(Value::Object(all))
+        serde_json::from_value(Value::Object(all)).with_context(|| self.unexpected("no list"))
     }
 
     /// A request without a body takes `None::<&()>`.
@@ -84,12 +79,8 @@ impl Client {
     ) -> anyhow::Result<Verbatim<T>> {
         let body = body.map(serde_json::to_value).transpose()?;
         let sent = self.read(self.send(method, path, body.as_ref())?)?;
-        match T::deserialize(&sent) {
-            Ok(typed) => Ok(Verbatim { typed, sent }),
-            Err(error) => Err(match compat::explain_old_answer(&self.base, &sent) {
-                Some(message) => anyhow!(message),
-                None => anyhow!(error).context(self.unexpected("no answer that this program understands")),
-            }),
-        }
+        let typed = T::deserialize(&sent)
+            .with_context(|| self.unexpected("no answer that this program understands"))?;
+        Ok(Verbatim { typed, sent })
     }
 }

@@ -6,8 +6,8 @@ use access::{CameraPattern, Grant, LabelName, ProviderIdentity, Role, RoleLimits
 use anyhow::Context;
 use api::Outcome;
 use api::accounts::{
-    ApprovalList, Changed, CreatedToken, FormerIssuer, Link, MovedIssuer, NewAccessCode, NewIdentity,
-    NewPassword, NewToken, NewUser, RemovedToken, RemovedUser, TokenList, TokenView, UserList, UserView,
+    Changed, CreatedToken, FormerIssuer, Link, MovedIssuer, NewAccessCode, NewIdentity, NewPassword,
+    NewToken, NewUser, RemovedToken, RemovedUser, TokenList, TokenView, UserList, UserView,
 };
 use serde::Serialize;
 use ureq::http::Method;
@@ -115,7 +115,6 @@ pub enum UserCommand {
         common: CommonArgs,
     },
     /// Let one user of the OpenID provider enter an account, instead of any other
-    #[command(visible_alias = "link")]
     Bind {
         /// User name
         name: String,
@@ -125,7 +124,6 @@ pub enum UserCommand {
         common: CommonArgs,
     },
     /// Separate an account from its user of the OpenID provider, and end its sessions and access codes
-    #[command(visible_alias = "unlink")]
     Unbind {
         /// User name
         name: String,
@@ -202,24 +200,19 @@ pub enum AdminCommand {
 }
 
 impl GrantArgs {
-    fn grant(&self, hub: &Client) -> anyhow::Result<Grant> {
-        self.limits.limit(Grant::new(self.role.into(), self.scope.scope()?, self.export), hub)
+    fn grant(&self) -> anyhow::Result<Grant> {
+        self.limits.limit(Grant::new(self.role.into(), self.scope.scope()?, self.export))
     }
 }
 
 impl LimitArgs {
-    fn limit(&self, grant: Grant, hub: &Client) -> anyhow::Result<Grant> {
+    fn limit(&self, grant: Grant) -> anyhow::Result<Grant> {
         let limits = RoleLimits {
             cameras: self.cameras.clone().map(BTreeSet::from_iter),
             last_minutes: self.last_minutes.or(self.live_only.then_some(0)),
         };
         let grant = Grant { limits, ..grant };
         grant.check().map_err(anyhow::Error::msg)?;
-        if grant.is_limited() {
-            // Release 0.4.0 would give the role without its limits.
-            hub.fetch::<ApprovalList>("/approvals")
-                .context("can't confirm that the hub knows limited roles, which 0.4.0 doesn't")?;
-        }
         Ok(grant)
     }
 }
@@ -260,7 +253,7 @@ impl UserCommand {
                 Ok((list, text))
             }),
             UserCommand::Add { name, single_sign_on, grant, common } => common.run(|hub| {
-                let (user, grants) = (UserName::new(name)?, vec![grant.grant(hub)?]);
+                let (user, grants) = (UserName::new(name)?, vec![grant.grant()?]);
                 let password = match single_sign_on {
                     true => None,
                     false => Some(read_password(&format!("Password for {name}: "))?),
@@ -270,7 +263,7 @@ impl UserCommand {
             }),
             UserCommand::Set { name, grant, common } => common.run(|hub| {
                 let path = format!("/users/{}/grants", segment(name)?);
-                let answer = change(hub, Method::PUT, &path, Some(&[grant.grant(hub)?]))?;
+                let answer = change(hub, Method::PUT, &path, Some(&[grant.grant()?]))?;
                 Ok((answer, format!("Changed {name}; this also applies to active sessions.\n")))
             }),
             UserCommand::Password { name, common } => common.run(|hub| {
@@ -298,7 +291,7 @@ impl UserCommand {
             }),
             UserCommand::Remove { name, removal, common } => common.run(|hub| {
                 let path = format!("/users/{}", segment(name)?);
-                removal.run::<RemovedUser>(hub, (name, &path), |removed| removed.made.as_ref())
+                removal.run::<RemovedUser>(hub, (name, &path), |removed| &removed.made)
             }),
         }
     }
@@ -317,20 +310,10 @@ impl TokenCommand {
                     let scope = scope.scope()?;
                     let posts_events = events_only.then(|| scope.clone());
                     let grants = Vec::from_iter(
-                        role.map(|role| limits.limit(Grant::new(role.into(), scope, *export), hub))
-                            .transpose()?,
+                        role.map(|role| limits.limit(Grant::new(role.into(), scope, *export))).transpose()?,
                     );
                     let body = NewToken { name: UserName::new(name)?, days: *days, grants, posts_events };
                     let answer = hub.call::<Outcome<CreatedToken>>(Method::POST, "/tokens", Some(&body))?;
-                    if answer.result.posts_events != body.posts_events {
-                        // That token has no rights at all.
-                        let path = format!("/tokens/{}", segment(name)?);
-                        hub.call::<Outcome<RemovedToken>>(Method::DELETE, &path, None::<&()>)?;
-                        anyhow::bail!(
-                            "{} is of a release that takes no events: update the hub first",
-                            hub.base()
-                        );
-                    }
                     eprintln!("This token is shown only once; it expires in {days} days:");
                     let text = format!("{}\n", answer.result.token);
                     Ok((answer, text))
@@ -338,7 +321,7 @@ impl TokenCommand {
             }
             TokenCommand::Remove { name, removal, common } => common.run(|hub| {
                 let path = format!("/tokens/{}", segment(name)?);
-                removal.run::<RemovedToken>(hub, (name, &path), |removed| removed.made.as_ref())
+                removal.run::<RemovedToken>(hub, (name, &path), |removed| &removed.made)
             }),
         }
     }
@@ -417,15 +400,14 @@ pub(super) fn segment(name: &str) -> anyhow::Result<String> {
 }
 
 fn describe_users(users: &[UserView]) -> String {
-    let mut table = match users.first().map(|user| user.has_password) {
-        None => return "No accounts. Create an administrator with `holdfast admin link`.\n".to_owned(),
-        Some(Some(_)) => Table::with_heading(&["NAME", "PERMISSIONS", "SIGNS IN WITH"]),
-        Some(None) => Table::with_heading(&["NAME", "PERMISSIONS"]),
-    };
+    if users.is_empty() {
+        return "No accounts. Create an administrator with `holdfast admin link`.\n".to_owned();
+    }
+    let mut table = Table::with_heading(&["NAME", "PERMISSIONS", "SIGNS IN WITH"]);
     for UserView { user, grants, has_password, identity, second_factor } in users {
         let password = if second_factor.is_some() { "password and second factor" } else { "password" };
-        let ways_in = has_password.map(|has| cell(ways_in(has.then_some(password), identity.as_ref())));
-        table.row([cell(user.as_str()), cell(permissions(grants))].into_iter().chain(ways_in));
+        let ways_in = ways_in(has_password.then_some(password), identity.as_ref());
+        table.row([cell(user.as_str()), cell(permissions(grants)), cell(ways_in)]);
     }
     table.render(colours())
 }
@@ -473,9 +455,11 @@ mod tests {
             { "role": "operator", "scope": { "sites": ["shop-1", "shop-2"] }, "export": true },
             { "role": "viewer", "scope": "all" },
         ]);
-        let text = describe_users(&[from_value(json!({ "user": "ada", "grants": grants })).unwrap()]);
+        let text =
+            describe_users(&[
+                from_value(json!({ "user": "ada", "grants": grants, "has_password": true })).unwrap()
+            ]);
         assert!(text.contains("operator of shop-1, shop-2, with export; viewer of all sites"), "{text}");
-        assert!(!text.contains("SIGNS IN WITH"), "release 1928378e doesn't say: {text}");
         assert!(describe_users(&[]).starts_with("No accounts."));
     }
 

@@ -8,10 +8,7 @@ use api::joining::AuthorityFile;
 
 use super::common::CommonArgs;
 use super::part_file::PartFile;
-use super::target::or_too_old;
 use crate::client::clean;
-
-const TOO_OLD: &str = "only a hub of this release or a later one hands out this file: name one with --at";
 
 /// Arguments of `holdfast ca`.
 #[derive(clap::Args, Clone, Debug)]
@@ -30,7 +27,7 @@ pub struct Args {
 
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     args.common.run(|hub| {
-        let file = hub.fetch::<AuthorityFile>("/ca").map_err(or_too_old(TOO_OLD.to_owned()))?.value;
+        let file = hub.fetch::<AuthorityFile>("/ca")?.value;
         let mut text: String = file
             .fingerprints
             .iter()

@@ -5,7 +5,6 @@ use api::footage::{Camera, CameraList};
 use serde::Serialize;
 
 use crate::client::Client;
-use crate::compat::List;
 
 const LISTED_MAX: usize = 20;
 
@@ -60,9 +59,7 @@ impl CameraArgs {
 
     /// Looks up the camera in the daemon's list.
     pub(super) fn choose(&self, target: &Client) -> anyhow::Result<SelectedStream> {
-        let (List::Page(CameraList { cameras, .. }) | List::Plain(cameras)) =
-            target.fetch_pages("/cameras")?.typed;
-        self.pick(&cameras)
+        self.pick(&target.fetch_pages::<CameraList>("/cameras")?.cameras)
     }
 
     fn pick(&self, listed: &[Camera]) -> anyhow::Result<SelectedStream> {

@@ -206,7 +206,6 @@ mod tests {
 
     use super::*;
 
-    /// As release 2be55a4 sends it.
     fn coverage(unexplained_s: f64) -> Coverage {
         let value = json!({
             "spans": [
@@ -216,6 +215,7 @@ mod tests {
             ],
             "recorded_s": 3599.96, "arriving_s": 0.0, "gaps_s": 0.04, "unexplained_s": unexplained_s,
             "pending_s": 0.0, "at_site_s": 0.0, "hidden_segments": 0, "from": "", "to": "",
+            "from_us": 0, "to_us": 3_600_000_000_i64,
         });
         serde_json::from_value(value).unwrap()
     }

@@ -124,12 +124,6 @@ fn download(
     let mut restarts = 0;
     loop {
         let (headers, body) = target.download(&path)?;
-        ensure!(
-            args.recorder.is_none() || headers.contains_key("x-holdfast-recorder"),
-            "{} runs a release that can't choose a recorder: update it, or leave out --recorder",
-            target.base()
-        );
-
         // From the beginning, since another node's file need not have the same bytes.
         match save(target, (headers, body), part, args.seekable) {
             Err(error) if error.is::<Lost>() && restarts < RESTARTS_MAX => {

@@ -14,7 +14,7 @@ use super::table::{Cell, Table, Tone, cell, number};
 use super::time::{Clock, micros};
 use super::{human, seconds, slug};
 use crate::client::{Verbatim, clean};
-use crate::{compat, duration};
+use crate::duration;
 
 /// The most lines printed; `--json` has all.
 const LINES_MAX: usize = 100;
@@ -59,7 +59,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     let target = args.common.open()?;
     let gaps = target.get_typed::<Verbatim<Gaps>>("list of gaps", &args.path(clock.now))?.value;
-    let text = describe(&compat::with_incidents(gaps.typed.clone()), &clock, super::colours());
+    let text = describe(&gaps, &clock, super::colours());
     args.common.show(gaps.unexplained == 0, &gaps, &text)
 }
 

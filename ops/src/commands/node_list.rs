@@ -5,7 +5,6 @@ use serde_json::json;
 
 use super::common::CommonArgs;
 use super::table::{Cell, Table, Tone, cell, number};
-use super::target::explain_refusal;
 use super::time::Clock;
 use super::{human, versions};
 
@@ -20,9 +19,7 @@ pub struct Args {
 
 pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     let client = args.common.open()?;
-    let lacks = "can't list the nodes: update it, or ask another node";
-    let explain = |error| explain_refusal(&client, error, |hub| hub.nodes.is_empty(), lacks);
-    let response = client.get_typed::<NodeList>("list of nodes", "/nodes").map_err(explain)?;
+    let response = client.get_typed::<NodeList>("list of nodes", "/nodes")?;
     let (nodes, clock) = (response.value.nodes, Clock::system().at(response.now));
     let ok = nodes.iter().all(|node| node.state == NodeState::Up);
     let tables = [states(&nodes, &clock), settings(&nodes)].map(|table| table.render(super::colours()));

@@ -10,7 +10,6 @@ use wire::UnixMicros;
 
 use super::time::{Clock, micros};
 use crate::client::Client;
-use crate::compat::{List, PlainSite};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -135,13 +134,8 @@ impl Range {
 
 /// `None` if the daemon doesn't tell this user. That is no reason for a command to fail.
 fn outlook_of(site: &str, daemon: &Client) -> Option<SiteOutlook> {
-    match daemon.get_typed::<List<SiteList, PlainSite>>("sites", &format!("/sites?search={site}")).ok()?.value
-    {
-        List::Page(page) => {
-            Some(page.sites.into_iter().find(|listed| listed.site.as_str() == site)?.figures.outlook)
-        }
-        List::Plain(sites) => sites.iter().any(|listed| listed.site == site).then(SiteOutlook::default),
-    }
+    let page = daemon.get_typed::<SiteList>("sites", &format!("/sites?search={site}")).ok()?.value;
+    Some(page.sites.into_iter().find(|listed| listed.site.as_str() == site)?.figures.outlook)
 }
 
 #[cfg(test)]

@@ -153,7 +153,6 @@ fn is_equal(plan: &Backlog) -> bool {
 
 fn duration(plan: &Backlog) -> String {
     match (plan.duration_s, plan.rate_bps) {
-        // A site of an earlier release states the rate from before the cut.
         (_, Some(_)) if !plan.connected => "but the site is not connected".to_owned(),
         (Some(seconds), Some(rate)) => format!("in {seconds:.0} s at {:.1} Mbit/s", rate as f64 / 1e6),
         (_, Some(_)) if !plan.waits_for.is_empty() => format!("waiting for {}", clean(&plan.waits_for)),
@@ -207,7 +206,7 @@ mod tests {
         assert!(is_equal(&plan(0, "")) && is_equal(&plan(3, "room on the disk")) && !is_equal(&plan(3, "")));
         assert!(
             is_equal(&Backlog { equal: true, to_site: None, ..Backlog::default() }),
-            "a site of an earlier version says nothing"
+            "a site may have said nothing"
         );
     }
 

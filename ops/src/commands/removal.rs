@@ -1,6 +1,5 @@
 //! What `holdfast user remove` and `holdfast token remove` have in common.
 
-use anyhow::ensure;
 use api::Outcome;
 use api::accounts::Made;
 use serde::de::DeserializeOwned;
@@ -24,23 +23,18 @@ impl RemovalArgs {
         &self,
         hub: &Client,
         (name, path): (&str, &str),
-        made_of: fn(&T) -> Option<&Made>,
+        made_of: fn(&T) -> &Made,
     ) -> anyhow::Result<(Verbatim<Outcome<T>>, String)> {
-        let remove =
-            |query: &str| hub.call::<Outcome<T>>(Method::DELETE, &format!("{path}{query}"), None::<&()>);
-        let answer = match (self.all, self.dry_run) {
-            (false, false) => remove("")?,
-            (false, true) => remove("?dry_run=true")?,
-            (true, dry_run) => {
-                let preview = remove("?all=true&dry_run=true")?;
-                let is_known = made_of(&preview.result).is_some();
-                ensure!(is_known, "{} is of a release without --all: update the hub first", hub.base());
-                if dry_run { preview } else { remove("?all=true")? }
-            }
+        let query = match (self.all, self.dry_run) {
+            (false, false) => "",
+            (false, true) => "?dry_run=true",
+            (true, false) => "?all=true",
+            (true, true) => "?all=true&dry_run=true",
         };
+        let answer = hub.call::<Outcome<T>>(Method::DELETE, &format!("{path}{query}"), None::<&()>)?;
         let mut text = format!("{} {name}.\n", if self.dry_run { "Would remove" } else { "Removed" });
         let made = made_of(&answer.result);
-        let named = made.map(Made::in_words).unwrap_or_default();
+        let named = made.in_words();
         if !named.is_empty() {
             text += match (self.all, self.dry_run) {
                 (true, false) => "It has made these, which have ended too:\n",
@@ -52,9 +46,9 @@ impl RemovalArgs {
             };
             text.extend(named.iter().map(|one| format!("  {}\n", clean(one))));
         }
-        if made.is_none_or(|made| made.may_lack_links) {
+        if made.may_lack_links {
             eprintln!(
-                "Not all hub nodes are updated, so {name} may have made further links: see `holdfast case list`."
+                "{name} may have made further links, which this node doesn't know yet: see `holdfast case list`."
             );
         }
         Ok((answer, text))

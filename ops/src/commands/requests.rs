@@ -8,7 +8,6 @@ use api::control::{ControlState, DeletionBody, HostName, RequestOutcome, SiteReq
 use nix::unistd::{Uid, User};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use service::compat::Release;
 use ureq::http::Method;
 
 use super::target::TargetArgs;
@@ -91,9 +90,6 @@ pub struct RevokeArgs {
     /// Revoke the site permanently: no machine can connect under its name again, and it gets no standby
     #[arg(long)]
     for_ever: bool,
-    /// Revoke only the present machine. The default, except at a hub that behaves like release 0.1.0
-    #[arg(long, conflicts_with = "for_ever")]
-    machine_only: bool,
     #[command(flatten)]
     common: RequestArgs,
 }
@@ -162,14 +158,7 @@ impl PreferArgs {
 
 impl RevokeArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        self.common.ask(&self.site, SiteRequest::Revoke { for_ever: self.is_for_ever()? })
-    }
-
-    fn is_for_ever(&self) -> anyhow::Result<bool> {
-        if self.for_ever || self.machine_only {
-            return Ok(self.for_ever);
-        }
-        Ok(self.common.target.open()?.ask("/session")?.release == Release::First)
+        self.common.ask(&self.site, SiteRequest::Revoke { for_ever: self.for_ever })
     }
 }
 
@@ -190,7 +179,7 @@ struct Maintained {
 #[derive(Serialize)]
 #[serde(untagged)]
 enum MaintainedSite {
-    Done { site: String, ok: bool, message: String, says: String },
+    Done { site: String, ok: bool, message: String },
     Failed { site: String, ok: bool, error: String },
 }
 
@@ -207,7 +196,7 @@ impl MaintenanceArgs {
                     if !common.json {
                         print(&line(&message))?;
                     }
-                    sites.push(MaintainedSite::Done { site, ok: true, says: message.clone(), message });
+                    sites.push(MaintainedSite::Done { site, ok: true, message });
                 }
                 Err(error) => {
                     ok = false;

@@ -10,7 +10,7 @@ use super::common::CommonArgs;
 use super::requests::RequestArgs;
 use super::table::{Table, cell};
 use super::time::Clock;
-use crate::{compat, duration};
+use crate::duration;
 
 #[derive(clap::Subcommand, Clone, Debug)]
 pub enum RestoreCommand {
@@ -59,6 +59,12 @@ struct Listed {
     restore: Vec<ListedSite>,
 }
 
+/// The part of a hub's status that says which sites ask for a restore.
+#[derive(serde::Deserialize)]
+struct Links {
+    sites: std::collections::BTreeMap<String, api::status::SiteLink>,
+}
+
 #[derive(Serialize)]
 struct ListedSite {
     site: String,
@@ -69,7 +75,7 @@ struct ListedSite {
 fn show(args: &CommonArgs) -> anyhow::Result<bool> {
     let hub = args.open()?;
     let sites = hub.fetch::<ControlState>("/control")?.value.typed.sites;
-    let links = compat::site_links(&hub.get("/status")?);
+    let links = hub.get_typed::<Links>("status", "/status")?.value.sites;
     let listed = sites.into_iter().map(|(site, known)| {
         let asks = links.get(&site).is_some_and(|link| link.needs_restore_approval);
         ListedSite { site, allowed: known.restore, asks }

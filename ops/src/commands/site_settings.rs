@@ -22,7 +22,6 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     args.common.run(|hub| {
         let path = format!("/sites/{}/settings", SiteId::new(&args.site)?);
         let view = hub.fetch::<SiteSettingsView>(&path)?.value;
-        anyhow::ensure!(!view.applied.is_empty(), "this hub node is too old to say what applies: update it");
         let text = describe(&view, &Clock::system());
         Ok((view, text))
     })

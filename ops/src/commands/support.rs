@@ -14,7 +14,6 @@ use ureq::http::Method;
 use super::common::CommonArgs;
 use super::part_file::PartFile;
 use super::table::{Table, cell};
-use super::target::or_too_old;
 use super::time::Clock;
 use super::{ask_for_yes, line, slug};
 use crate::client::{Client, Verbatim, clean_lines};
@@ -135,9 +134,7 @@ impl ReportArgs {
 }
 
 fn post<T: DeserializeOwned>(hub: &Client, path: &str) -> anyhow::Result<Verbatim<T>> {
-    let too_old =
-        format!("{} can't do that: it is a site, or a hub that has to be updated first", hub.base());
-    hub.call(Method::POST, path, None::<&()>).map_err(or_too_old(too_old))
+    hub.call(Method::POST, path, None::<&()>)
 }
 
 /// The state comes last, where a terminal shows it.

@@ -5,13 +5,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use api::status::{HubStatus, Status};
 use indicatif::ProgressBar;
 use ureq::http::{HeaderMap, header};
 
 use super::human;
 use super::{local_daemon, token};
-use crate::client::{ApiError, Client, Lost};
+use crate::client::{Client, Lost};
 
 /// A request fails if no data arrives for this long.
 const SILENCE: Duration = Duration::from_secs(60);
@@ -53,7 +52,7 @@ impl TargetArgs {
             .clone()
             .or_else(|| std::env::var_os(CA).filter(|file| !file.is_empty()).map(PathBuf::from))
             .or_else(|| local?.ca);
-        Client::with_authority(base, token, silence, ca.as_deref()).map(Client::with_failover)
+        Ok(Client::with_authority(base, token, silence, ca.as_deref())?.with_failover().with_version_check())
     }
 }
 
@@ -126,34 +125,6 @@ fn interrupted_download(base: &str, got: u64, error: &io::Error) -> anyhow::Erro
     let timed_out = error.kind() == io::ErrorKind::TimedOut || error.to_string().starts_with("timeout");
     let why = if timed_out { "no data for a minute".to_owned() } else { error.to_string() };
     Lost::in_the_answer(format!("the download from {base} stopped after {}: {why}", human::bytes(got))).into()
-}
-
-/// Replaces the error of a daemon that doesn't know the operation.
-pub(super) fn or_too_old(message: String) -> impl FnOnce(anyhow::Error) -> anyhow::Error {
-    move |error| match error.downcast_ref() {
-        Some(ApiError { is_unknown_path: true, .. }) => anyhow!(message),
-        _ => error,
-    }
-}
-
-/// Says why an operation of hubs was refused, if the daemon is a site, or a hub that `is_too_old` and so `lacks` it.
-pub(super) fn explain_refusal(
-    client: &Client,
-    error: anyhow::Error,
-    is_too_old: fn(&HubStatus) -> bool,
-    lacks: &str,
-) -> anyhow::Error {
-    if !error.is::<ApiError>() {
-        return error;
-    }
-    let base = client.base();
-    match client.get_typed::<Status>("status", "/status?brief=true").map(|status| status.value) {
-        Ok(Status::Site(_)) => anyhow!("{base} is a site: ask a hub node, with --at"),
-        Ok(Status::Hub(hub)) if is_too_old(&hub) && hub.vault.is_some() => {
-            anyhow!("{base} runs an earlier version, which {lacks}")
-        }
-        _ => error,
-    }
 }
 
 #[cfg(test)]

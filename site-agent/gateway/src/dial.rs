@@ -24,7 +24,7 @@ use wire::clock;
 use wire::dial::{
     ATTEMPT_TIMEOUT, AddressBook, DialFailure, ReconnectBackoff, connect_to_any, connect_with_backoff,
 };
-use wire::discover::{ADDRESSES_MAX, Discovery, DnsConfig, HubAddress};
+use wire::discover::{ADDRESSES_MAX, Discovery, HubAddress};
 use wire::gateway::NODES_MAX;
 use wire::text::{excerpt_within, format_error_chain};
 use wire::transport::{self, Destination, HubDialer, Protocol, Proxy, TransportSettings, explain};
@@ -57,7 +57,7 @@ impl Resolver {
             books.push(book.clone());
             let proxy = proxy.cloned();
             tasks.spawn(async move {
-                let discovery = || Discovery::new(address.clone(), DnsConfig::System, clock::seed());
+                let discovery = || Discovery::new(address.clone(), clock::seed());
                 Worker::default().retry_panics(|| book.resolve_on_request(discovery(), proxy.clone())).await
             });
         }

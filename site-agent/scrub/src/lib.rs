@@ -56,7 +56,8 @@ const SAVE_AFTER_SEGMENTS: u64 = 256;
 /// How an archive is scrubbed.
 #[derive(Clone, Debug)]
 pub struct ScrubSettings {
-    pub rules: ScrubRules,
+    /// Everything is read once in this time. With `None`, it is read only on request.
+    pub period: Option<Duration>,
     /// Where copies of damaged segments may be.
     pub repair_source: RepairSource,
 }
@@ -155,8 +156,8 @@ impl Scrubber {
     fn read_rate(&self) -> Option<ReadRate> {
         let present = self.archive.stored_bytes();
         let sizes = sizes(&self.archive.disks().in_use());
-        let rate_max = pace::rate_max(self.settings.rules.rate_max, &sizes);
-        let rules = ScrubRules { rate_max, ..self.settings.rules };
+        let rate_max = pace::rate_max(&sizes);
+        let rules = ScrubRules { period: self.settings.period, rate_max };
         let pace = plan::read_rate(&rules, &self.progress, wire::clock::wall(), present);
         let measured = self.speed.latest();
         let late = pace.is_some_and(|pace| pace.is_late_at(measured));
@@ -189,7 +190,7 @@ impl Scrubber {
             return Ok(());
         }
         let sizes = sizes(&disks);
-        let rate_max = pace::rate_max(self.settings.rules.rate_max, &sizes);
+        let rate_max = pace::rate_max(&sizes);
         let paces = Pace { rate, rate_max }.shared(&sizes);
         let step = |(disk, pace): (Arc<Disk>, Pace)| DiskStep {
             after: self.progress.after(disk.number()),
@@ -282,7 +283,7 @@ impl Scrubber {
     }
 
     fn restore_intact_segments(&mut self) -> Result<()> {
-        let rate_max = pace::rate_max(self.settings.rules.rate_max, &[0]);
+        let rate_max = pace::rate_max(&[0]);
         let pace = Pace { rate: rate_max, rate_max };
         let mut after = None;
         loop {

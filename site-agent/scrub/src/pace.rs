@@ -17,13 +17,9 @@ fn disk_rate_max(size: u64) -> f64 {
     DISK_RATE_MAX.max(size as f64 / ARRAY_READ_IN.as_secs_f64())
 }
 
-fn sum_of_rates(sizes: &[u64]) -> f64 {
+/// Returns the highest rate for disks of these sizes together.
+pub(crate) fn rate_max(sizes: &[u64]) -> f64 {
     sizes.iter().map(|size| disk_rate_max(*size)).sum()
-}
-
-/// Returns the highest rate for disks of these sizes together: the configured one, unless that is infinite.
-pub(crate) fn rate_max(configured: f64, sizes: &[u64]) -> f64 {
-    if configured.is_finite() { configured } else { sum_of_rates(sizes) }
 }
 
 /// The rates at which one disk or all disks together are read, in bytes per second.
@@ -39,7 +35,7 @@ impl Pace {
     /// Divides the rates among disks of these sizes, in proportion to each disk's own limit.
     pub(crate) fn shared(self, sizes: &[u64]) -> Vec<Self> {
         let rate = self.rate.min(self.rate_max);
-        let sum = sum_of_rates(sizes);
+        let sum = rate_max(sizes);
         let parts = sizes.iter().map(|size| disk_rate_max(*size) / sum);
         parts.map(|part| Self { rate: rate * part, rate_max: self.rate_max * part }).collect()
     }
@@ -97,16 +93,15 @@ mod tests {
 
     #[test]
     fn the_limit_grows_with_the_disks_unless_one_is_configured() {
-        assert_eq!(rate_max(f64::INFINITY, &[TB]), 50e6);
-        assert_eq!(rate_max(f64::INFINITY, &[20 * TB; 24]), 1200e6);
-        assert_eq!(rate_max(f64::INFINITY, &[864 * TB]), 1000e6);
-        assert_eq!([3e6, 9e9].map(|configured| rate_max(configured, &[20 * TB; 24])), [3e6, 9e9]);
+        assert_eq!(rate_max(&[TB]), 50e6);
+        assert_eq!(rate_max(&[20 * TB; 24]), 1200e6);
+        assert_eq!(rate_max(&[864 * TB]), 1000e6);
     }
 
     #[test]
     fn no_disk_gets_more_than_its_own_limit() {
         let sizes = [TB, 3 * 432 * TB / 10];
-        let all = |rate| Pace { rate, rate_max: rate_max(f64::INFINITY, &sizes) };
+        let all = |rate| Pace { rate, rate_max: rate_max(&sizes) };
         let rates = |rate| all(rate).shared(&sizes).iter().map(|pace| pace.rate).collect::<Vec<_>>();
         assert_eq!((rates(4e6), rates(1e12)), (vec![1e6, 3e6], vec![50e6, 150e6]));
     }

@@ -18,7 +18,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
 pub struct ScrubRules {
     /// Everything is read once in this time. With `None`, it is read only on request.
     pub period: Option<Duration>,
-    /// The highest rate of all disks together, in bytes per second. If infinite, it is derived from the disks.
+    /// The highest rate of all disks together, in bytes per second.
     pub rate_max: f64,
 }
 

@@ -6,14 +6,11 @@ use archive::settings::defaults;
 use service::config::check::Validator;
 use service::config::values::Number;
 
-use crate::plan::ScrubRules;
-
 const DAY_S: f64 = 86_400.0;
 
-/// Checks the setting `scrub_days` of `section`, and returns the rules that follow from it. Zero days mean only on request.
-pub fn scrub_interval(section: &str, days: Option<Number>, check: &mut Validator) -> ScrubRules {
+/// Checks the setting `scrub_days` of `section`, and returns the period. Zero days mean none: only on request.
+pub fn scrub_interval(section: &str, days: Option<Number>, check: &mut Validator) -> Option<Duration> {
     let days = check.number(&format!("{section}.scrub_days"), days, defaults::SCRUB_DAYS_RANGE);
     let days = days.unwrap_or(defaults::SCRUB_DAYS).max(0.0);
-    let period = Some(Duration::from_secs_f64(days * DAY_S)).filter(|period| !period.is_zero());
-    ScrubRules { period, rate_max: defaults::SCRUB_RATE_MAX }
+    Some(Duration::from_secs_f64(days * DAY_S)).filter(|period| !period.is_zero())
 }

@@ -31,9 +31,9 @@ fn recorded(dir: &Path) -> VaultArchive {
 }
 
 fn scrubber(archive: &Archive, repair_source: RepairSource) -> Scrubber {
-    let rules = ScrubRules { period: None, rate_max: 1e9 };
     let mut scrubber =
-        Scrubber::new(archive.clone(), ScrubSettings { rules, repair_source }, Arc::default()).unwrap();
+        Scrubber::new(archive.clone(), ScrubSettings { period: None, repair_source }, Arc::default())
+            .unwrap();
     if scrubber.progress.pass == 0 {
         scrubber.progress.begin(UnixMicros(1), false);
     }
@@ -183,7 +183,7 @@ fn the_status_says_so_if_the_disks_are_too_slow_for_the_period() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path());
     let mut scrub = scrubber(&archive, RepairSource::Hub);
-    scrub.settings.rules = ScrubRules { period: Some(Duration::from_secs(3600)), rate_max: f64::INFINITY };
+    scrub.settings.period = Some(Duration::from_secs(3600));
     assert!(scrub.read_rate().is_some() && !scrub.status.snapshot().late);
     scrub.speed.add(1, Duration::from_secs(3600));
     assert!(scrub.read_rate().is_some() && scrub.status.snapshot().late);
@@ -296,8 +296,7 @@ fn the_scrub_thread_runs_a_full_pass_on_request_and_stops_on_shutdown() {
     let gap = proto::Gap { start_us: 1, end_us: 2, ..proto::Gap::default() };
     append(&archive, &ledger(1), Kind::Gap(gap), None).unwrap();
     let status = Arc::<ScrubStatus>::default();
-    let rules = ScrubRules { period: None, rate_max: 1e9 };
-    let settings = ScrubSettings { rules, repair_source: RepairSource::Nobody(OWN) };
+    let settings = ScrubSettings { period: None, repair_source: RepairSource::Nobody(OWN) };
     let scrub = start(&archive, settings, status.clone(), &Workers::default()).unwrap();
     status.ask();
     let began = wire::clock::now();

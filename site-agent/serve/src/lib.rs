@@ -6,7 +6,6 @@
 //! and a slow client occupies only a few chunks of memory. This crate doesn't know who records.
 
 mod bodies;
-pub mod compat;
 mod context;
 mod guard;
 mod http;
@@ -41,7 +40,7 @@ pub use guard::auth::{
     only_root_under_four_eyes, session_cookie,
 };
 pub use guard::relayed::AuditedByOtherNode;
-pub use guard::rights::{Reach, needs, unlisted_get};
+pub use guard::rights::{Reach, needs};
 pub use guard::sight::sight;
 pub use guard::token::Token;
 pub use http::client::{ListenerInfo, RemoteClient};

@@ -6,7 +6,7 @@ use api::error::{ErrorBody, OutOfSight};
 use serde_json::{Value, json};
 use utoipa::openapi::OpenApi;
 
-use crate::guard::rights::{RouteRights, is_listed};
+use crate::guard::rights::RouteRights;
 
 /// The address of the description, below `/api/v1`.
 pub(crate) const DESCRIPTION_PATH: &str = "/openapi.json";
@@ -27,7 +27,6 @@ pub fn openapi_document(signed_in: &OpenApi, open: &OpenApi) -> Value {
     });
     api["servers"] = json!([{ "url": "/api/v1" }]);
     api["security"] = json!([{ "token": [] }, { "session": [] }]);
-    api["paths"].as_object_mut().into_iter().for_each(|paths| paths.retain(|_, item| is_listed(item)));
     let mut open = json!(open);
     for (.., operation) in operations(&mut open) {
         operation["security"] = json!([]);
@@ -175,6 +174,7 @@ fn path_parameter(name: &str) -> &'static str {
         "user" => "The name of an account.",
         "hold" => "The number of a hold.",
         "link" => "The number of a link in its case.",
+        "picture" => "The id of a site, followed by `.svg`.",
         "secret" => "The last part of the link.",
         _ => "As in the list.",
     }

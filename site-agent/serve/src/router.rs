@@ -11,14 +11,12 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use bytes::Bytes;
-use service::compat::Release;
 use service::metrics::CONTENT_TYPE;
 use service::workers::Workers;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::bodies::{self, Bodies, LongLabelsFn, TextLimits};
-use crate::compat;
 use crate::context::app::{ApiSources, ApiState, App};
 use crate::context::change_log::TopicSnapshotFn;
 use crate::context::dry_run;
@@ -76,7 +74,6 @@ pub struct DaemonRoutes {
     pub not_ready: Arc<dyn Fn() -> Option<String> + Send + Sync>,
     /// Where the API's background work is listed.
     pub workers: Workers,
-    pub release: Release,
 }
 
 impl DaemonRoutes {
@@ -97,7 +94,6 @@ impl DaemonRoutes {
             topics: Vec::new(),
             not_ready: Arc::new(|| None),
             workers: Workers::default(),
-            release: Release::default(),
         }
     }
 }
@@ -171,7 +167,6 @@ pub fn daemon_api(
     playback::ffmpeg::sandbox_gaps(); // logs them now, not at the first request
     let of_node = extras.cases.as_ref().map(|hub| hub.exports());
     let exports = of_node.unwrap_or_else(|| Arc::new(Exports::load(served.archive.dir())));
-    let release = extras.release;
     let shared = Arc::new(ApiState {
         exports,
         served,
@@ -183,15 +178,14 @@ pub fn daemon_api(
         transcoders: Default::default(),
         audit: extras.audit.clone(),
         downloads: crate::http::stream::download_slots(),
-        queries: WorkQueue::new("queries", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX).like(release),
-        statuses: WorkQueue::new("status requests", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX).like(release),
-        backgrounds: WorkQueue::new("searches for gaps", 1, QUERIES_WAITING_MAX).like(release),
+        queries: WorkQueue::new("queries", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX),
+        statuses: WorkQueue::new("status requests", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX),
+        backgrounds: WorkQueue::new("searches for gaps", 1, QUERIES_WAITING_MAX),
         strips: Default::default(),
         stills: Default::default(),
-        still_queue: still::queue().like(release),
+        still_queue: still::queue(),
         changes: Default::default(),
         rtsp: Default::default(),
-        release,
     });
     let (workers, state) = (extras.workers, || Arc::downgrade(&shared));
     workers.keep_running("coverage summaries", state(), |state, worker| {
@@ -244,8 +238,7 @@ pub fn daemon_api(
         Viewing { shared: shared.clone(), authenticator: callers.clone(), auditor: auditor.clone() };
     let rights = from_fn_with_state((callers, Arc::new(rights)), auth::require);
     let operations = metrics.nest("/api/v1", signed_in).layer(from_fn_with_state(dry_runs, dry_run::guard));
-    // Without the forms of earlier releases, which the client's node adds. With a budget of its own, or two nodes whose
-    // budgets are full would wait for each other.
+    // Relayed requests have a budget of their own, or two nodes whose budgets are full would wait for each other.
     let relayed = operations
         .clone()
         .layer(receive(Bodies::of_signed_in(&texts, &extras.intake)))
@@ -257,7 +250,6 @@ pub fn daemon_api(
     let relayed = RelayedApi { router: relayed, shared: shared.clone() };
     let direct = operations
         .layer(from_fn_with_state(shared.clone(), choose_node))
-        .layer(from_fn_with_state((shared.clone(), extras.release), compat::plain_lists))
         .layer(receive(Bodies::of_signed_in(&texts, &extras.intake)))
         .fallback(error::no_such_path)
         .layer(rights)
@@ -266,7 +258,6 @@ pub fn daemon_api(
         .layer(from_fn_with_state(auditor, audit_trail::record))
         .layer(from_fn_with_state(extras.listener, client::identify))
         .layer(from_fn(error::normalize_errors))
-        .layer(from_fn_with_state(extras.release, compat::adapt_answers))
         .merge(Router::new().route("/healthz", get(health)).route("/readyz", get(ready)).with_state(shared))
         .layer(from_fn(crate::ui::serve));
     DaemonApi { router: direct, relayed, viewing }

@@ -24,8 +24,6 @@ pub struct FleetConfig {
     /// How often the hub may restart the agent or a camera.
     pub restarts_per_hour: u64,
     pub stated: StatedKeys,
-    /// For the hub's windows.
-    pub window_spread: Duration,
     /// The hub's limits that are in force, where the file has none.
     pub keep: RetentionPolicy,
     /// Takes the place of `keep`, by camera id. Also for cameras that were removed.
@@ -51,7 +49,7 @@ pub struct StatedKeys {
     pub events: BTreeMap<String, FootageSettings>,
 }
 
-pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Validator) -> FleetConfig {
+pub(super) fn fleet(file: &SiteFile, check: &mut Validator) -> FleetConfig {
     let section = file.fleet.unwrap_or_default();
     let floor =
         check.number("fleet.keep_days_min", section.keep_days_min, defaults::FLEET_KEEP_DAYS_MIN_RANGE);
@@ -84,7 +82,6 @@ pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Valida
             replicate: file.camera.iter().flatten().flat_map(streams_with_replicate).collect(),
             events,
         },
-        window_spread: window_spread.min(defaults::WINDOW_SPREAD),
         keep: RetentionPolicy::default(),
         camera_keep: BTreeMap::new(),
         waiting_keep: None,

@@ -9,9 +9,6 @@
 //!
 //! Keys have their unit as a suffix (`segment_s`, `fragment_ms`). All defaults are in [`defaults`].
 
-mod compat;
-#[cfg(test)]
-mod compat_tests;
 pub mod defaults;
 mod device_tokens;
 #[cfg(test)]
@@ -82,7 +79,7 @@ fn load(
     prepare: fn(&mut Validator),
 ) -> ValidationResult<SiteConfig> {
     let env: Vec<_> = env.collect();
-    let (mut check, schema) = loader::load_with_old_keys(file, env.iter().cloned()).into_validator();
+    let (mut check, schema) = loader::load(file, env.iter().cloned()).into_validator();
     prepare(&mut check);
     match schema {
         Some(schema) => site_check::check(schema, &env, check),

@@ -7,7 +7,6 @@ use recorder::settings::sections::CameraSection;
 use recorder::settings::standby::StandbySection;
 use sender::settings::{LimitSection, WindowSection};
 use serde::Deserialize;
-use service::compat::CompatibilitySection;
 use service::config::HttpSection;
 use service::config::identity::IdentitySection;
 use service::config::values::{Flag, Integer, Number, Text};
@@ -35,7 +34,6 @@ pub const SITE_SECTIONS: &[&str] = &[
     "host[0]",
     "host[0].camera[0]",
     "host[0].camera[0].stream[0]",
-    "compatibility",
     "fleet",
     "pair",
 ];
@@ -56,7 +54,6 @@ pub(super) struct SiteFile {
     pub(super) camera: Option<Vec<CameraSection>>,
     pub(super) module: Option<Vec<ModuleSection>>,
     pub(super) host: Option<Vec<HostSection>>,
-    pub(super) compatibility: Option<CompatibilitySection>,
     pub(super) fleet: Option<FleetSection>,
     pub(super) pair: Option<super::pair::PairSection>,
 }

@@ -13,14 +13,12 @@ use recorder::recording::camera::{DeviceRegistry, FailedLoginLimit};
 use recorder::recording::virtual_server::VirtualServerContext;
 use recorder::settings::{Camera, CameraMemory, StandbySettings, Stream, standby_config};
 use retention::plan::{self, DeletionRules, RetentionPolicy, UnackedPolicy, Watermarks};
-use scrub::plan::ScrubRules;
 use sender::replication::ReplicationConfig;
 use sender::settings::{DailyWindow, Restore, TrafficClassLimit};
 use sender::storage::DAY_S;
-use service::compat::Release;
 use service::config::{HttpConfig, IdentityFiles};
 use service::setting_enum;
-use wire::discover::{DnsConfig, HubAddress};
+use wire::discover::HubAddress;
 use wire::transport::{CongestionAlgorithm, Egress};
 use wire::{SiteId, StreamId, StreamPolicies, StreamPolicy, proto};
 
@@ -50,7 +48,6 @@ pub struct SiteConfig {
     /// Other sites nearby whose cameras this machine records.
     pub hosts: Vec<HostedSiteConfig>,
     pub pair: super::pair::PairConfig,
-    pub release: Release,
     pub fleet: FleetConfig,
     /// The files that the agent does without. Only a start tolerates any.
     pub unusable_files: Vec<service::config::ConfigProblem>,
@@ -122,9 +119,6 @@ pub struct UplinkPath {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HubConnectionConfig {
     pub address: HubAddress,
-    /// Also resolves the names of the other hub nodes.
-    pub dns: DnsConfig,
-    pub heartbeat_interval: Duration,
 }
 
 /// Where and for how long recordings are stored.
@@ -141,8 +135,6 @@ pub struct ArchiveConfig {
     pub keep: RetentionPolicy,
     /// When to free disk space, and how much.
     pub marks: Watermarks,
-    /// The size of the reserve file, which is deleted when a disk is full.
-    pub ballast_bytes: u64,
     /// `None` leaves it as it is.
     pub encrypt: Option<bool>,
     /// It wins over the one that was pinned.
@@ -150,7 +142,7 @@ pub struct ArchiveConfig {
     /// What to do with footage that the hub hasn't acknowledged when the disk is full.
     pub unacked: UnackedPolicy,
     /// How often all footage is verified.
-    pub scrub: ScrubRules,
+    pub scrub: Option<Duration>,
     /// What is restored from the hub.
     pub restore: Restore,
     /// Bits per second for restoring footage; unlimited if `None`.

@@ -7,15 +7,12 @@ use jiff::tz::TimeZone;
 use recorder::settings::sections::validate_cameras;
 use recorder::settings::standby::validate_standby;
 use retention::plan::RetentionPolicy;
-use service::compat::Release;
 use service::config::check::Validator;
 use service::config::identity::IdentityDefaults;
-use service::config::loader::WithOldKeys;
 use service::config::report::ValidationResult;
 use wire::SiteId;
 use wire::discover::{AddressError, HubAddress};
 
-use super::compat::OldKeys;
 use super::schema::{ArchiveSection, HubSection, SiteFile, SiteSection};
 use super::site::{ArchiveConfig, HubConnectionConfig, SiteConfig, SiteDetails};
 use super::{defaults, fleet, host_check, modules_check, retention_check, uplink_check, windows_check};
@@ -24,35 +21,24 @@ const IDENTITY: IdentityDefaults =
     IdentityDefaults { certificate: defaults::SITE_CERTIFICATE, key: defaults::SITE_KEY };
 
 pub(super) fn check(
-    file: WithOldKeys<SiteFile, OldKeys>,
+    file: SiteFile,
     env: &[(String, String)],
     mut check: Validator,
 ) -> ValidationResult<SiteConfig> {
-    let WithOldKeys { present: file, old, has_old_keys } = file;
-    let spread = old.window_spread(&mut check);
-    let fleet = fleet::fleet(&file, spread, &mut check);
+    let fleet = fleet::fleet(&file, &mut check);
     let site = site(file.site.unwrap_or_default(), &mut check);
     let identity = file.identity.unwrap_or_default().check(&IDENTITY, file.hub.is_some(), &mut check);
     let proxy = file.hub.as_ref().and_then(|section| {
         service::config::proxy::check(("hub.proxy", section.proxy.clone()), env, &mut check)
     });
-    let hub = file.hub.map(|section| hub(section, &old, &mut check));
-    let uplink = uplink_check::uplink(
-        file.uplink.unwrap_or_default(),
-        site.as_ref().map(|site| &site.id),
-        spread,
-        &mut check,
-    );
+    let hub = file.hub.map(|section| hub(section, &mut check));
+    let uplink =
+        uplink_check::uplink(file.uplink.unwrap_or_default(), site.as_ref().map(|site| &site.id), &mut check);
     let archive = archive(file.archive.unwrap_or_default(), &mut check);
     if archive.encrypt == Some(true) && hub.is_none() {
         check.problem("archive.encrypt", "needs a [hub], which gives the keys back after a power cut");
     }
-    let release = file.compatibility.unwrap_or_default().check(&archive.dir, has_old_keys, &mut check);
-    let http = file.http.unwrap_or_default().check(
-        defaults::SITE_HTTP_LISTEN,
-        release == Release::First,
-        &mut check,
-    );
+    let http = file.http.unwrap_or_default().check(defaults::SITE_HTTP_LISTEN, &mut check);
     let has_certificate = http.as_ref().is_none_or(|http| http.tls.is_some());
     let rtsp = file.rtsp.unwrap_or_default().check(has_certificate, &mut check);
     let own = site.as_ref().map(|site| &site.id);
@@ -88,13 +74,11 @@ pub(super) fn check(
             modules: Vec::new(),
             hosts,
             pair,
-            release,
             fleet,
             unusable_files: check.unusable_files().to_vec(),
         })
     })();
     if let Some(config) = &mut config {
-        old.apply(config, &mut check);
         modules_check::add_modules(config, file.module.unwrap_or_default(), &mut check);
         windows_check::check_policies(config, &mut check);
         set_zone_of_hours(config, &mut check);
@@ -132,24 +116,14 @@ fn time_zone(name: &str) -> Result<TimeZone, String> {
     })
 }
 
-fn hub(section: HubSection, old: &OldKeys, check: &mut Validator) -> Option<HubConnectionConfig> {
-    let dns = old.dns(check);
-    let heartbeat_interval = old.heartbeat_interval(check).unwrap_or(defaults::HEARTBEAT_INTERVAL);
-    let address = match old.srv(section.address.is_some(), check) {
-        Some(srv) => srv,
-        None => hub_address(section, check),
-    };
-    Some(HubConnectionConfig { address: address?, dns, heartbeat_interval })
-}
-
-fn hub_address(section: HubSection, check: &mut Validator) -> Option<HubAddress> {
+fn hub(section: HubSection, check: &mut Validator) -> Option<HubConnectionConfig> {
     let address = check.required(
         "hub.address",
         section.address,
         "address = \"HOST:7443\", or remove [hub] to record without a hub",
     );
     let parse = |text: &str| text.parse::<HubAddress>().map_err(|error: AddressError| error.to_string());
-    address.and_then(|text| check.parsed("hub.address", &text, parse))
+    Some(HubConnectionConfig { address: check.parsed("hub.address", &address?, parse)? })
 }
 
 fn archive(section: ArchiveSection, check: &mut Validator) -> ArchiveConfig {
@@ -179,7 +153,6 @@ fn archive(section: ArchiveSection, check: &mut Validator) -> ArchiveConfig {
         keep: retention::settings::retention_policy("archive", keep, RetentionPolicy::default(), check)
             .unwrap_or_default(),
         marks: retention::settings::watermarks(section.free_low_mb, check),
-        ballast_bytes: defaults::BALLAST_BYTES,
         encrypt: section.encrypt.map(|flag| check.flag(Some(flag), false)),
         recovery_fingerprint: section
             .recovery_fingerprint

@@ -102,7 +102,6 @@ fn all_problems_are_found_at_once() {
         id = "Shop 1"
         nmae = "x"
         [hub]
-        beat_ms = 5
         [archve]
         dir = "x"
         [archive]
@@ -130,7 +129,6 @@ fn all_problems_are_found_at_once() {
     for (key, words) in [
         ("site.id", "is not a valid name"),
         ("site.nmae", "did you mean `name`?"),
-        ("hub.beat_ms", "is 5, but must be from 100 to 10000"),
         ("hub.address", "or remove [hub]"),
         ("identity.ca", "can't be read"),
         ("archve", "did you mean `archive`?"),
@@ -395,7 +393,6 @@ fn every_section_lists_its_keys() {
         "camera",
         "module",
         "host",
-        "compatibility",
         "fleet",
         "pair",
     ];
@@ -423,10 +420,7 @@ fn retention_is_set_globally_and_per_camera() {
     assert!(!rules.acked_by_hub, "there is no hub");
     assert_says(&messages(&warnings), "camera[0].keep_gb_max", "about 16 minutes");
 
-    let bad = problems(load(&format!(
-        "{GOOD}\n[archive]\nfree_low_mb = 500\nfree_high_mb = 500\nkeep_days_max = 0\n"
-    )));
-    assert_says(&bad, "archive.free_high_mb", "must be above archive.free_low_mb");
+    let bad = problems(load(&format!("{GOOD}\n[archive]\nfree_low_mb = 500\nkeep_days_max = 0\n")));
     assert_says(&bad, "archive.keep_days_max", "must be from 0.001");
     let thin = self::warnings(load(&format!("{GOOD}\n[archive]\nfree_low_mb = 12\n")));
     assert_says(&thin, "archive.free_low_mb", "15 or more");

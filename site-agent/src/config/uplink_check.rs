@@ -1,7 +1,5 @@
 //! Validates the section `[uplink]`: how the connection to the hub is used.
 
-use std::time::Duration;
-
 use sender::settings::{TrafficClassLimit, congestion, validate_limit};
 use service::config::check::Validator;
 use wire::SiteId;
@@ -21,12 +19,7 @@ service::setting_enum! {
     }
 }
 
-pub(super) fn uplink(
-    section: UplinkSection,
-    site: Option<&SiteId>,
-    window_spread: Duration,
-    check: &mut Validator,
-) -> UplinkConfig {
+pub(super) fn uplink(section: UplinkSection, site: Option<&SiteId>, check: &mut Validator) -> UplinkConfig {
     let controller = ("uplink.congestion", section.congestion);
     let congestion = congestion::check(check, controller, ("uplink.rate_mbit_max", section.rate_mbit_max));
     let transport = match check.choice("uplink.transport", section.transport) {
@@ -55,8 +48,7 @@ pub(super) fn uplink(
         }
         limits.push(limit);
     }
-    let windows =
-        sender::settings::validate_windows(section.window.unwrap_or_default(), site, window_spread, check);
+    let windows = sender::settings::validate_windows(section.window.unwrap_or_default(), site, check);
     UplinkConfig { congestion, transport, paths, budgets, limits, windows }
 }
 

@@ -129,7 +129,7 @@ impl HeartbeatSender {
         for (place, address) in announced.iter().enumerate() {
             let book = Arc::<AddressBook>::default();
             let cache = self.file.with_file_name(format!("hub-addresses-{node}-{place}"));
-            let discovery = cached_discovery(address, &dialling.dns, cache);
+            let discovery = cached_discovery(address, cache);
             books.push(book.clone());
             let proxy = dialling.proxy.clone();
             keeping.push(async move { book.resolve_on_request(discovery, proxy).await });

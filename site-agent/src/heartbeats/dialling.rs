@@ -8,7 +8,6 @@ use rand::rngs::Xoshiro256PlusPlus;
 use wire::SiteId;
 use wire::dial::ReconnectBackoff;
 use wire::dial::{self, AddressBook, DialFailure};
-use wire::discover::DnsConfig;
 use wire::transport::{Destination, Identity, Proxy, QuicHandle, TcpDialer, TransportSettings};
 
 use crate::cameras::CameraService;
@@ -23,7 +22,6 @@ pub(crate) struct DialContext {
     pub(crate) settings: TransportSettings,
     /// Addresses of the configured hub.
     pub(crate) book: Arc<AddressBook>,
-    pub(crate) dns: DnsConfig,
     pub(crate) proxy: Option<Arc<Proxy>>,
     /// Answers the node's requests about cameras.
     pub(crate) cameras: Option<CameraService>,

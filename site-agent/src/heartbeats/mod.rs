@@ -73,6 +73,7 @@ use service::workers::{Task, Workers};
 use wire::dial::{AddressBook, PathIndex};
 
 use crate::access_codes::AccessCodes;
+use crate::config::defaults::HEARTBEAT_INTERVAL;
 use crate::config::{HubConnectionConfig, SiteConfig, UplinkPath};
 use crate::module_handover::ModuleHandover;
 
@@ -95,7 +96,6 @@ pub struct HeartbeatSender {
     configured: Mutex<Arc<ReloadableSettings>>,
     /// In order of preference.
     paths: Vec<UplinkPath>,
-    pub(crate) interval: Duration,
     pub(crate) parts: AgentParts,
     /// The latest holds received from the hub.
     announced_holds: watch::Sender<Option<proto::Holds>>,
@@ -174,7 +174,6 @@ impl HeartbeatSender {
         Self {
             configured: Mutex::new(Arc::new(configured)),
             paths,
-            interval: link.heartbeat_interval,
             parts,
             announced_holds: watch::Sender::default(),
             hub,
@@ -261,7 +260,7 @@ impl HeartbeatSender {
 
     /// Creates heartbeats regularly. Never returns.
     async fn beat(&self) -> std::convert::Infallible {
-        let mut heartbeats = tokio::time::interval(self.interval);
+        let mut heartbeats = tokio::time::interval(HEARTBEAT_INTERVAL);
         heartbeats.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             heartbeats.tick().await;
@@ -416,7 +415,7 @@ impl HeartbeatSender {
 
     pub(crate) fn voter(&self, node: &str) -> Arc<Voter> {
         let mut voters = self.voters.lock();
-        voters.entry(node.to_owned()).or_insert_with(|| Voter::new(node, self.interval)).clone()
+        voters.entry(node.to_owned()).or_insert_with(|| Voter::new(node)).clone()
     }
 
     /// Processes what a hub node says about this site. `trusted` is true for the node of the replication session.

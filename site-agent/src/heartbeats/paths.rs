@@ -10,11 +10,9 @@ use std::time::{Duration, Instant};
 
 use wire::dial::PathIndex;
 
-/// If heartbeats aren't acknowledged for this long (two of them at the default interval), the backup connections are used as well.
+/// If heartbeats aren't acknowledged for this long (two of them), the backup connections are used as well.
 /// The voter then receives a heartbeat well before its shortest timeout (2 s, `docs/design/quorum.md`).
-const PATIENCE_MIN: Duration = Duration::from_secs(1);
-/// Added to the interval between heartbeats if that is long.
-const PATIENCE_MORE: Duration = Duration::from_millis(500);
+const PATIENCE: Duration = Duration::from_secs(1);
 /// How often a backup connection carries a heartbeat: the same interval as QUIC's keep-alive. It keeps NAT mappings alive and shows
 /// that the connection works.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(4);
@@ -66,9 +64,8 @@ struct ConnectionState {
 }
 
 /// The open connections to one voter.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct HeartbeatPaths {
-    patience: Duration,
     open: BTreeMap<HeartbeatPath, ConnectionState>,
     tickets: u64,
     /// The highest acknowledged number, over any connection.
@@ -76,12 +73,6 @@ pub(super) struct HeartbeatPaths {
 }
 
 impl HeartbeatPaths {
-    /// `every` is the interval between heartbeats.
-    pub(super) fn new(every: Duration) -> Self {
-        let patience = PATIENCE_MIN.max(every + PATIENCE_MORE);
-        Self { patience, open: BTreeMap::new(), tickets: 0, acked: 0 }
-    }
-
     pub(super) fn opened(&mut self, heartbeat_path: HeartbeatPath, now: Instant) -> ConnectionId {
         self.tickets += 1;
         let connection_id = ConnectionId(self.tickets);
@@ -107,7 +98,7 @@ impl HeartbeatPaths {
         now: Instant,
     ) {
         self.acked = self.acked.max(number);
-        let break_after = 2 * self.patience;
+        let break_after = 2 * PATIENCE;
         if let Some(open) =
             self.open.get_mut(&heartbeat_path).filter(|open| open.connection_id == connection_id)
         {
@@ -142,7 +133,7 @@ impl HeartbeatPaths {
     /// When [`Self::should_send`] must be checked again although there is no newer heartbeat.
     pub(super) fn next_check(&self, heartbeat_path: HeartbeatPath, now: Instant) -> Option<Instant> {
         let last = self.before(heartbeat_path).map(|open| open.acked).max()?;
-        Some(last + self.patience).filter(|at| *at > now)
+        Some(last + PATIENCE).filter(|at| *at > now)
     }
 
     /// Whether to close the connection because nothing is acknowledged.
@@ -154,8 +145,7 @@ impl HeartbeatPaths {
 
     /// The preferred connection over which the voter currently receives heartbeats, including backups that are only tested.
     pub(super) fn best_working_path(&self, now: Instant) -> Option<HeartbeatPath> {
-        let kept =
-            |open: &ConnectionState| now.saturating_duration_since(open.acked) < KEEP_ALIVE + self.patience;
+        let kept = |open: &ConnectionState| now.saturating_duration_since(open.acked) < KEEP_ALIVE + PATIENCE;
         let first = |is: &dyn Fn(&ConnectionState) -> bool| {
             self.open.iter().find(|(_, open)| is(open)).map(|(heartbeat_path, _)| *heartbeat_path)
         };
@@ -185,7 +175,7 @@ impl HeartbeatPaths {
 
     /// Whether an acknowledgement is so recent that no loss is suspected.
     fn is_fresh(&self, open: &ConnectionState, now: Instant) -> bool {
-        now.saturating_duration_since(open.acked) < self.patience
+        now.saturating_duration_since(open.acked) < PATIENCE
     }
 
     /// Connections that are preferred to this one.
@@ -198,7 +188,6 @@ impl HeartbeatPaths {
 mod tests {
     use super::*;
 
-    const BEAT: Duration = Duration::from_millis(500);
     const QUIC: HeartbeatPath = HeartbeatPath { path: PathIndex(0), transport: HeartbeatTransport::Quic };
     const TCP: HeartbeatPath = HeartbeatPath { path: PathIndex(0), transport: HeartbeatTransport::Tcp };
     const TCP_BESIDE: HeartbeatPath =
@@ -212,7 +201,7 @@ mod tests {
 
     /// Opens both connections at `now`; QUIC has acknowledged its first heartbeat.
     fn standing(now: Instant) -> (HeartbeatPaths, ConnectionId, ConnectionId) {
-        let mut heartbeat_paths = HeartbeatPaths::new(BEAT);
+        let mut heartbeat_paths = HeartbeatPaths::default();
         let quic = heartbeat_paths.opened(QUIC, now);
         let tcp = heartbeat_paths.opened(TCP, now);
         heartbeat_paths.note_sent(TCP, now);
@@ -276,17 +265,6 @@ mod tests {
     }
 
     #[test]
-    fn a_long_heartbeat_interval_does_not_trigger_the_fallback_early() {
-        let began = wire::clock::now();
-        let mut heartbeat_paths = HeartbeatPaths::new(ms(10_000));
-        let quic = heartbeat_paths.opened(QUIC, began);
-        heartbeat_paths.opened(TCP, began);
-        heartbeat_paths.acked(QUIC, quic, 1, began);
-        assert!(!heartbeat_paths.should_send(QUIC_BESIDE, began + ms(10_400)));
-        assert!(heartbeat_paths.should_send(QUIC_BESIDE, began + ms(10_500)));
-    }
-
-    #[test]
     fn a_backup_path_is_used_only_while_the_preferred_path_has_no_acks() {
         let began = wire::clock::now();
         let (mut heartbeat_paths, _, tcp) = standing(began);
@@ -321,7 +299,7 @@ mod tests {
     #[test]
     fn a_session_goes_back_once_the_preferred_path_was_heard_for_ten_seconds() {
         let began = wire::clock::now();
-        let mut heartbeat_paths = HeartbeatPaths::new(BEAT);
+        let mut heartbeat_paths = HeartbeatPaths::default();
         let own = heartbeat_paths.opened(QUIC_BESIDE, began);
         let tcp = heartbeat_paths.opened(TCP, began);
         let mut number = 0;

@@ -1,7 +1,7 @@
 //! The state of one voter, shared by all connections to it.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use tokio::sync::futures::Notified;
@@ -25,8 +25,8 @@ pub(crate) struct Voter {
 }
 
 impl Voter {
-    pub(super) fn new(node: &str, every: Duration) -> Arc<Self> {
-        let heartbeat_paths = Mutex::new(HeartbeatPaths::new(every));
+    pub(super) fn new(node: &str) -> Arc<Self> {
+        let heartbeat_paths = Mutex::new(HeartbeatPaths::default());
         Arc::new(Self {
             node: node.to_owned(),
             heartbeat_paths,

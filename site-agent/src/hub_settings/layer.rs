@@ -95,7 +95,7 @@ fn uplink(settings: &SiteSettings, config: &mut SiteConfig, found: &mut Exceptio
         Some(windows) => {
             let window = |window: &UploadWindow| {
                 let window = DailyWindow { from: time(&window.from)?, to: time(&window.to)? };
-                Some(window.spread(&site.id, fleet.window_spread))
+                Some(window.spread(&site.id))
             };
             uplink.windows = windows.iter().filter_map(window).collect();
         }

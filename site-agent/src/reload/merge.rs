@@ -14,7 +14,6 @@ pub fn merge(running: &SiteConfig, mut new: SiteConfig) -> (SiteConfig, KeysRequ
         "uplink.path": uplink.paths,
         "archive.dir": archive.dir,
         "archive.disk": archive.disks,
-        "archive.ballast_mb": archive.ballast_bytes,
         "archive.segment_s": archive.segment,
         "archive.fragment_ms": archive.fragment,
         "archive.scrub_days": archive.scrub,
@@ -23,7 +22,6 @@ pub fn merge(running: &SiteConfig, mut new: SiteConfig) -> (SiteConfig, KeysRequ
         "http.trusted_proxies": http.trusted_proxies,
         "rtsp": rtsp,
         "host": hosts,
-        "compatibility.release": release,
     });
     new.proxy.clone_from(&running.proxy); // open connections share its login
     (new, restart)

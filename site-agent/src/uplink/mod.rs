@@ -89,7 +89,7 @@ impl Uplink {
         let config = self.config.now();
         let Some(hub) = config.hub.clone() else { return };
         let cache = self.archive.dir().join("hub-addresses");
-        let discovery = cached_discovery(&hub.address, &hub.dns, cache);
+        let discovery = cached_discovery(&hub.address, cache);
         let book = Arc::<AddressBook>::default();
         let settings =
             TransportSettings { congestion: config.uplink.congestion, ..TransportSettings::default() };
@@ -104,7 +104,6 @@ impl Uplink {
             quic: self.quic.clone(),
             settings: settings.clone(),
             book: book.clone(),
-            dns: hub.dns,
             proxy: config.proxy.clone(),
             cameras: self.cameras.clone(),
         };

@@ -240,7 +240,7 @@ fn a_link_works_through_any_node_and_survives_a_restart() {
         let create_case = create(one, CAMERA, wall(), "7")?;
         other.kill()?;
         eventually("two nodes decide", PATIENCE, || {
-            one.holdfast("hold shop-1 --from -2h --to -1h --until +1d --reason x")
+            one.holdfast("hold add shop-1 --from -2h --to -1h --until +1d --reason x")
         })?;
         let id = one.holdfast(&format!("{create_case} --hold-until +1d"))?["id"].take();
         let id = text(&id)?;

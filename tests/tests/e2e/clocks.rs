@@ -204,7 +204,7 @@ fn is_held_and_fetched(scene: &Scene, (from, to): (UnixMicros, UnixMicros)) -> a
     let range = scene.coverage(Side::Hub, 0, "till-1", (from, to))?;
     let (from_text, to_text) = (range["from"].as_str(), range["to"].as_str());
     let range = ["--from", from_text.context("from")?, "--to", to_text.context("to")?];
-    let hold = ["hold", "shop-1", "--until", "+2h", "--reason", "a test"];
+    let hold = ["hold", "add", "shop-1", "--until", "+2h", "--reason", "a test"];
     let held = scene.holdfast(Side::Hub, 0, &[&hold[..], &range[..]].concat())?;
     let found = &held["found"]["till-1/main"];
     let recorded = found["seconds"]["recorded"].as_f64().unwrap_or_default();

@@ -60,7 +60,7 @@ fn every_node_finds_the_events_of_all_sites_and_names_a_dead_node() {
             ensure!(as_viewer(path)?["status"] == 403, "a viewer of shop-2 gets {path}");
         }
 
-        third.holdfast("hold shop-1 --from=-49h --to=-47h --until +2h --reason theft")?;
+        third.holdfast("hold add shop-1 --from=-49h --to=-47h --until +2h --reason theft")?;
         third.holdfast("retention set shop-1 --days 1 --yes")?;
         await_page(third, &all, &["one", "two", "held"], 0)?;
         let entries = third.get(&format!("/sites/shop-1/cameras/{CAMERA}/events?{range}&kind=typed"))?;

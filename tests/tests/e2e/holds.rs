@@ -122,7 +122,7 @@ fn a_disk_full_of_held_footage_is_reported_and_loses_none_of_it() {
 
 fn hold_args(range: (UnixMicros, UnixMicros), more: &[&str]) -> Vec<String> {
     let time = |at: UnixMicros| jiff::Timestamp::from_microsecond(at.0).unwrap_or_default().to_string();
-    let fixed = ["hold", "shop-1", "--until", "+2h", "--reason", "theft, case 4711"];
+    let fixed = ["hold", "add", "shop-1", "--until", "+2h", "--reason", "theft, case 4711"];
     let times = ["--from".to_owned(), time(range.0), "--to".to_owned(), time(range.1)];
     fixed.iter().chain(more).map(|text| (*text).to_owned()).chain(times).collect()
 }
@@ -151,7 +151,7 @@ fn holdfast(scene: &Scene, arguments: &[String]) -> anyhow::Result<Value> {
 }
 
 fn release(scene: &Scene, id: u64) -> anyhow::Result<Value> {
-    holdfast(scene, &["release".to_owned(), "shop-1".to_owned(), id.to_string()])
+    holdfast(scene, &["hold".to_owned(), "release".to_owned(), "shop-1".to_owned(), id.to_string()])
 }
 
 /// The holds according to the hub.

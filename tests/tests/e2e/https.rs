@@ -57,10 +57,12 @@ fn certify((name, authority): &Authority, dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether `holdfast holds` succeeds, and its error message if not.
+/// Whether `holdfast hold list` succeeds, and its error message if not.
 fn status(scene: &Scene, ca: &Path) -> anyhow::Result<(bool, String)> {
     let mut command = Command::new(programs::sibling_binary("holdfast")?);
-    command.args(["holds", "--json", "--at", &format!("https://{}", scene.rig.hub_http), "--ca"]).arg(ca);
+    command
+        .args(["hold", "list", "--json", "--at", &format!("https://{}", scene.rig.hub_http), "--ca"])
+        .arg(ca);
     command.arg("--token-file").arg(scene.rig.vault.join("http-token"));
     let output = command.output().context("start holdfast")?;
     Ok((output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned()))

@@ -139,7 +139,7 @@ fn footage_of_a_lost_node_is_lost_until_the_site_sends_it_again() {
             eventually("it is listed as lost", PATIENCE, || ensure_listed_as_lost(hub, CAMERA, footage))?;
             await_holds(hub, &["lost"])?;
         }
-        ensure!(!one.holdfast_of(None, "holds")?.succeeded, "`holdfast holds` says that all is well");
+        ensure!(!one.holdfast_of(None, "hold list")?.succeeded, "`holdfast hold list` says that all is well");
 
         cluster.start_agent(0)?;
         await_all(other, CAMERA, footage, "recorded")?;

@@ -1,4 +1,4 @@
-//! A pair from its beginning to its end, with `holdfast pair`, `pairs`, `unpair` and the fleet's file.
+//! A pair from its beginning to its end, with `holdfast pair` and the fleet's file.
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play};
@@ -14,23 +14,23 @@ fn a_pair_is_made_shown_exported_and_ended() {
         scene.rig.set_pair_key(1, "cameras_max", "1")?;
         scene.rig.start()?;
         scene.await_recording(0)?;
-        eventually("the hub knows both sites", PATIENCE, || done(scene, "pair shop-a shop-b --dry-run"))?;
-        ensure!(done(scene, "pairs")?["pairs"] == json!([]), "a dry run has made a pair");
+        eventually("the hub knows both sites", PATIENCE, || done(scene, "pair add shop-a shop-b --dry-run"))?;
+        ensure!(done(scene, "pair list")?["pairs"] == json!([]), "a dry run has made a pair");
         for (command, cause) in [
-            ("pair shop-a shop-a", "its own partner"),
-            ("pair shop-a shop-z", "shop-z"),
-            ("pair shop-z shop-b", "shop-z"),
-            ("pair shop-a shop-b --camera yard", "no camera `yard`"),
-            ("pair shop-a shop-b --keep-days 0", "--keep-days"),
-            ("pairs shop-a", "in no pair"),
+            ("pair add shop-a shop-a", "its own partner"),
+            ("pair add shop-a shop-z", "shop-z"),
+            ("pair add shop-z shop-b", "shop-z"),
+            ("pair add shop-a shop-b --camera yard", "no camera `yard`"),
+            ("pair add shop-a shop-b --keep-days 0", "--keep-days"),
+            ("pair list shop-a", "in no pair"),
         ] {
             let result = at_hub(scene, command)?;
             ensure!(result["error"].as_str().is_some_and(|why| why.contains(cause)), "{command}: {result}");
         }
 
-        done(scene, "pair shop-a shop-b")?;
+        done(scene, "pair add shop-a shop-b")?;
         eventually("one camera is beyond the partner's capacity", PATIENCE, || {
-            let result = at_hub(scene, "pairs")?;
+            let result = at_hub(scene, "pair list")?;
             let cameras = result["pairs"][0]["cameras"].as_array().context("no pair")?;
             let mut states = Vec::from_iter(cameras.iter().filter_map(|camera| camera["state"].as_str()));
             states.sort_unstable();
@@ -42,8 +42,8 @@ fn a_pair_is_made_shown_exported_and_ended() {
             ensure!(has_problem(&status, "pair_does_not_protect"), "{side:?}: {status}");
         }
 
-        done(scene, "pair shop-a shop-b --camera door --keep-days 3")?;
-        let pair = eventually("the pair protects its camera", PATIENCE, || done(scene, "pairs shop-b"))?;
+        done(scene, "pair add shop-a shop-b --camera door --keep-days 3")?;
+        let pair = eventually("the pair protects its camera", PATIENCE, || done(scene, "pair list shop-b"))?;
         let pair = &pair["pairs"][0];
         ensure!(pair["consent"] == true && pair["chosen"] == json!(["door"]), "{pair}");
         ensure!(!has_problem(&at_hub(scene, "status")?, "pair_does_not_protect"), "the problem stays");
@@ -59,11 +59,11 @@ fn a_pair_is_made_shown_exported_and_ended() {
         let again = scene.holdfast(Side::Hub, 0, &["apply", &file])?;
         ensure!(again["changes"] == json!([]), "{again}");
 
-        done(scene, "unpair shop-a --dry-run")?;
-        done(scene, "pairs shop-a")?;
-        done(scene, "unpair shop-a")?;
+        done(scene, "pair remove shop-a --dry-run")?;
+        done(scene, "pair list shop-a")?;
+        done(scene, "pair remove shop-a")?;
         scene.rig.await_pair(Pair::FIRST, 0)?;
-        ensure!(done(scene, "pairs")?["pairs"] == json!([]), "the pair is still listed");
+        ensure!(done(scene, "pair list")?["pairs"] == json!([]), "the pair is still listed");
         scene.holdfast(Side::Hub, 0, &["apply", &file])?;
         scene.rig.await_pair(Pair::FIRST, 1)
     });

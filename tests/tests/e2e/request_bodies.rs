@@ -165,7 +165,7 @@ fn a_crowd_without_an_account_neither_ends_a_daemon_nor_blocks_who_is_signed_in(
         }
 
         // The answer comes although no body does, so nothing has waited to parse it.
-        for path in ["/nodes", "/sites/shop-1/wishes", "/fleet", "/fleet/import"] {
+        for path in ["/nodes", "/sites/shop-1/actions", "/fleet", "/fleet/import"] {
             Answer::read(announce(hub, Sender::Stranger, path, 1000)?)?.ensure(401, "sign in")?;
         }
 

@@ -1,11 +1,10 @@
 //! One token takes all that it can get through a node that passes its requests on, and another is still served.
 
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{self, Cluster};
-use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
+use holdfast_tests::scene::PATIENCE;
 use ops::client::Client;
 use serde_json::{Value, json};
 use testbed::rig::{Daemon, eventually};
@@ -69,45 +68,5 @@ fn a_flood_through_another_node_leaves_exports_fetches_and_silences_for_others()
             flood(&greedy, path, 58, fetch)?;
             other.post(path, &fetch(0)).map(drop)
         })
-    });
-}
-
-#[test]
-fn like_release_0_3_0_one_caller_gets_all_exports_and_fetches() {
-    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
-        let (hub, agent) = (&scene.rig.hubs[0], &scene.rig.sites[0].agent);
-        for daemon in [hub, agent] {
-            let key = "[compatibility]\nrelease = \"4acab18f\"\n";
-            let config = std::fs::read_to_string(&daemon.config)?.replace("[compatibility]\n", "");
-            std::fs::write(&daemon.config, format!("{config}\n{key}"))?;
-        }
-        scene.start()?;
-        scene.await_recorded(Side::Hub, 0, wall(), 1.0)?;
-        // How many requests are taken, and the status of the next.
-        let until_refused = |daemon: &Daemon, path: &str, body: &(dyn Fn() -> Value + Sync)| {
-            let is_taken = |client: &Client| client.post(path, &body()).is_ok();
-            let taken = daemon.ask(|client| Ok((0..=100).take_while(|_| is_taken(&client)).count()))?;
-            let token = std::fs::read_to_string(daemon.token_file())?;
-            let mut curl = Command::new("curl");
-            curl.args(["-sS", "--noproxy", "*", "-m", "30", "-w", "\n%{http_code}", "--cacert"]);
-            curl.arg(scene.rig.authority()).arg("-H").arg(format!("Authorization: Bearer {}", token.trim()));
-            curl.args(["-H", "Content-Type: application/json", "-d"]).arg(body().to_string());
-            curl.arg(format!("{}/api/v1{path}", daemon.url()));
-            let printed = String::from_utf8(daemon.beside_api(|| Ok(curl.output()?))?.stdout)?;
-            let status: u16 = printed.lines().last().context("curl has printed no status")?.parse()?;
-            anyhow::Ok((taken, status))
-        };
-        let export =
-            || json!({ "cameras": ["till-1"], "from_us": wall() - HOUR * 2, "to_us": wall() - HOUR });
-        for daemon in [hub, agent] {
-            let exports = until_refused(daemon, "/sites/shop-1/exports", &export)?;
-            ensure!(exports == (100, 409), "{}: {exports:?}", daemon.name);
-        }
-        // Fetches from a site that is down stay in progress.
-        scene.rig.kill_agent(0)?;
-        let fetch = || json!({ "from_us": wall() - HOUR, "to_us": wall() });
-        let fetches = until_refused(hub, "/sites/shop-1/cameras/till-1/fetch", &fetch)?;
-        ensure!(fetches == (64, 503), "{fetches:?}");
-        Ok(())
     });
 }

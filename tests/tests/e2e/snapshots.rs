@@ -48,7 +48,7 @@ fn put_back(cluster: &Cluster, node: usize) -> anyhow::Result<()> {
 }
 
 fn hold(node: &Daemon, reason: &str) -> anyhow::Result<()> {
-    let command = format!("hold shop-1 --from -1s --to now --until +30d --reason {reason}");
+    let command = format!("hold add shop-1 --from -1s --to now --until +30d --reason {reason}");
     eventually("a hold is placed", PATIENCE, || node.holdfast(&command)).map(drop)
 }
 

@@ -14,7 +14,7 @@ const COMMANDS: [&str; 11] = [
     "site list",
     "status --all",
     "events till-1",
-    "holds",
+    "hold list",
     "alert silences",
     "audit",
     "report",
@@ -107,7 +107,8 @@ fn no_text_of_a_user_is_too_long_or_controls_the_terminal() {
         })?;
         let scope = format!("region={hostile}");
         for arguments in [
-            &["hold", "shop-1", "--from", "-2h", "--to", "-1h", "--until", "+1d", "--reason", &turned][..],
+            &["hold", "add", "shop-1", "--from", "-2h", "--to", "-1h", "--until", "+1d", "--reason", &turned]
+                [..],
             &["alert", "silence", "shop-1", "--for", "1h", "--note", &turned, "--by", &turned],
             &["token", "add", "wall", "--role", "viewer", "--label", &scope],
             &["case", "show", &hostile],

@@ -12,7 +12,7 @@ pub struct AuditRecords {
     pub next: Option<String>,
     /// Records that were changed, or that follow a removed one.
     pub broken: Vec<RecordId>,
-    /// The search was for a camera or for footage. A daemon of release 0.4.0 ignores both.
+    /// The search was for a camera or for footage.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     pub by_footage: bool,

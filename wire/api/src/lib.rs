@@ -1,7 +1,7 @@
 //! Every request and answer of the HTTP API.
 //!
 //! The daemons fill these types and the command line reads them; the OpenAPI description and the browser's types are generated
-//! from them. A member is never renamed or removed, and a new one has a default, since daemons of earlier releases lack it.
+//! from them. A member that the manual shows stays, and a new one has a default, since the last release's daemons lack it.
 //! This crate does no I/O, and knows neither the control log nor an archive.
 
 pub mod accounts;

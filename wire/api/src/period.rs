@@ -12,12 +12,9 @@ pub struct Period {
     pub from: String,
     pub to: String,
     /// Unix time in microseconds.
-    // Release 2be55a4 has them only in spans.
-    #[serde(default)]
-    #[schema(value_type = i64, required = true)]
+    #[schema(value_type = i64)]
     pub from_us: UnixMicros,
-    #[serde(default)]
-    #[schema(value_type = i64, required = true)]
+    #[schema(value_type = i64)]
     pub to_us: UnixMicros,
 }
 

@@ -8,11 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde::Serialize;
 use tokio::signal::unix::SignalKind;
 use tokio_util::sync::CancellationToken;
-use tracing_subscriber::filter::{LevelFilter, Targets, filter_fn};
+use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 use wire::text::format_error_chain;
 
-use crate::log_filter;
 use crate::log_lines::SingleLineWriter;
 use crate::signals::Signals;
 
@@ -31,7 +30,6 @@ pub fn parse<A: clap::Parser>(commit: Option<&'static str>) -> A {
 /// Starts logging to standard error, one line per event. `HOLDFAST_LOG` sets the levels; the default is
 /// `info`.
 pub fn init_logging() {
-    let info = || log_filter::usual(LevelFilter::INFO);
     let asked = std::env::var("HOLDFAST_LOG").ok();
     let filter = asked.as_deref().map(str::parse::<Targets>);
     // No colour codes in log files.
@@ -41,10 +39,7 @@ pub fn init_logging() {
         .with_ansi(colours)
         .with_writer(|| SingleLineWriter(std::io::stderr()));
     let unread = matches!(filter, Some(Err(_)));
-    let asked = filter.and_then(Result::ok).unwrap_or_else(info);
-    let finest = asked.iter().map(|(_, level)| level).chain(asked.default_level()).max();
-    let filter = filter_fn(move |event| log_filter::selects(&asked, event.target(), *event.level()))
-        .with_max_level_hint(finest.unwrap_or(LevelFilter::OFF));
+    let filter = filter.and_then(Result::ok).unwrap_or_else(crate::recent_log::usual_levels);
     // A second initialization, in tests, has no effect.
     let _ = tracing_subscriber::registry()
         .with(crate::recent_log::layer())

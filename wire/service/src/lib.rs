@@ -7,7 +7,6 @@
 //! | [`startup`] | finds what would prevent a daemon from starting, without changing anything |
 //! | [`cli`] | logging, signals, exit codes |
 //! | [`clock`] | corrects a wrong clock, and says when one can be trusted |
-//! | [`compat`] | which release an installation behaves like |
 //! | [`signals`] | several signals that mean the same |
 //! | [`workers`] | the services that run in the background, and their state |
 //! | [`certificates`] | warnings before certificates expire |
@@ -27,12 +26,10 @@ pub mod allocator;
 pub mod certificates;
 pub mod cli;
 pub mod clock;
-pub mod compat;
 pub mod config;
 pub mod disk_calls;
 pub mod exit;
 pub mod failpoint;
-mod log_filter;
 mod log_lines;
 pub mod metrics;
 pub mod private_file;

@@ -85,19 +85,14 @@ impl Metric<'_, '_> {
         V: EncodeGaugeValue + EncodeCounterValue,
     {
         let Self { encoder: Encoder { descriptors, result }, name, help, kind } = self;
-        let values: Vec<_> = values.into_iter().collect();
-        let mut encode = |kind: MetricType| {
+        *result = result.and_then(|()| {
             let mut metric = descriptors.encode_descriptor(name, help, None, kind)?;
-            values.iter().try_for_each(|(labels, value)| match kind {
+            values.into_iter().try_for_each(|(labels, value)| match kind {
                 MetricType::Counter => {
-                    metric.encode_family(labels)?.encode_counter::<NoLabelSet, _, u64>(value, None)
+                    metric.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(&value, None)
                 }
-                _ => metric.encode_family(labels)?.encode_gauge(value),
+                _ => metric.encode_family(&labels)?.encode_gauge(&value),
             })
-        };
-        *result = result.and_then(|()| encode(kind));
-        if matches!(kind, MetricType::Counter) && crate::compat::was_gauge(name) {
-            *result = result.and_then(|()| encode(MetricType::Gauge));
-        }
+        });
     }
 }

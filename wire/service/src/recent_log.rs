@@ -13,7 +13,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use tracing::field::Field;
 use tracing_subscriber::field::MakeExt;
-use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::format::{self, Writer};
 use tracing_subscriber::{Layer, Registry};
 
@@ -108,7 +108,13 @@ pub(crate) fn layer() -> impl Layer<Registry> {
         .with_ansi(false)
         .fmt_fields(format::debug_fn(write_field).delimited(" "))
         .with_writer(|| SingleLineWriter(Sink))
-        .with_filter(crate::log_filter::usual(LevelFilter::INFO))
+        .with_filter(usual_levels())
+}
+
+/// Selects everything up to `info`, except for openraft, which logs each of its steps at every level. What matters of those is
+/// logged by our own crate.
+pub(crate) fn usual_levels() -> Targets {
+    Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::OFF)
 }
 
 /// Changes how much is kept in memory, from 1 MiB.

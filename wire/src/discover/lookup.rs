@@ -1,15 +1,14 @@
 //! Asks for the addresses of hosts, and for SRV records.
 //!
 //! Hosts are resolved by the C library, as on the rest of the machine: only it knows `/etc/nsswitch.conf` and all that
-//! `/etc/resolv.conf` means. It can't ask for SRV records or use other name servers, so hickory does that.
+//! `/etc/resolv.conf` means. It can't ask for SRV records, so hickory does that.
 
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
-use hickory_resolver::config::{
-    ConnectionConfig, LookupIpStrategy, NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts,
-    ServerOrderingStrategy,
-};
+#[cfg(test)]
+use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolverConfig, ResolverOpts};
+use hickory_resolver::config::{LookupIpStrategy, ResolveHosts, ServerOrderingStrategy};
 use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::RData;
@@ -30,19 +29,24 @@ const QUERY_RETRIES: usize = 1;
 /// Limits the calls of the C library that are under way. Each has a thread, and can't be cancelled.
 static SYSTEM_LOOKUPS: Semaphore = Semaphore::const_new(32);
 
+/// Returns at least one address of a host, as the machine resolves it.
+pub async fn look_up_host(host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+    DnsConfig::System.look_up_host(host, port).await
+}
+
 /// Which name servers to ask.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum DnsConfig {
+#[derive(Debug)]
+pub(super) enum DnsConfig {
     /// Those of the machine. Its configuration is read each time, since DHCP changes it.
-    #[default]
     System,
-    /// These servers only, without `/etc/hosts` and search domains.
+    /// A test's own servers, without `/etc/hosts` and search domains.
+    #[cfg(test)]
     Servers(Vec<SocketAddr>),
 }
 
 impl DnsConfig {
     /// At least one address. IPv4 comes first: broken IPv6 routes are more common than broken IPv4 routes.
-    pub async fn look_up_host(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+    pub(super) async fn look_up_host(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
         let mut found = match self {
             Self::System => {
                 let found =
@@ -50,6 +54,7 @@ impl DnsConfig {
                 let found = found.map_err(|_| format!("{host}: no answer within {SYSTEM_LIMIT_S} s"))?;
                 found.map_err(|error| format!("{host}: {error}"))?
             }
+            #[cfg(test)]
             Self::Servers(_) => {
                 let ips = within_limit(host, self.resolver()?.lookup_ip(host)).await?;
                 ips.iter().map(|ip| SocketAddr::new(ip, port)).collect()
@@ -83,6 +88,7 @@ impl DnsConfig {
         let (mut config, mut options) = match self {
             Self::System => system_conf::read_system_conf()
                 .map_err(|error| format!("the machine's DNS configuration can't be used: {error}"))?,
+            #[cfg(test)]
             Self::Servers(servers) => {
                 let servers = servers.iter().map(name_server).collect();
                 (ResolverConfig::from_parts(None, Vec::new(), servers), ResolverOpts::default())
@@ -111,6 +117,7 @@ async fn ask_system(host: String, port: u16) -> std::io::Result<Vec<SocketAddr>>
     answer.await.map_err(std::io::Error::other)?
 }
 
+#[cfg(test)]
 fn name_server(address: &SocketAddr) -> NameServerConfig {
     let connections = [ConnectionConfig::udp(), ConnectionConfig::tcp()].map(|mut connection| {
         connection.port = address.port();

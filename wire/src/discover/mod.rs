@@ -17,7 +17,8 @@ mod tests;
 
 pub use address::{AddressError, HubAddress};
 pub use cache::{AddressCache, DnsAnswer};
-pub use lookup::DnsConfig;
+use lookup::DnsConfig;
+pub use lookup::look_up_host;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -89,7 +90,8 @@ pub struct Discovery {
 impl Discovery {
     /// `seed` is used to choose among SRV records of equal priority. It must be different at each site
     /// ([`crate::clock::seed`]), or all would choose the same node.
-    pub fn new(address: HubAddress, dns: DnsConfig, seed: u64) -> Self {
+    pub fn new(address: HubAddress, seed: u64) -> Self {
+        let dns = DnsConfig::System;
         Self { address, dns, cache: None, last_good: None, rng: ChaCha12Rng::seed_from_u64(seed) }
     }
 

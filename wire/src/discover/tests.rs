@@ -44,7 +44,7 @@ impl Dns {
     }
 
     fn discovery(&self, address: &str) -> Discovery {
-        Discovery::new(address.parse().unwrap(), DnsConfig::Servers(vec![self.address]), 1)
+        asking(DnsConfig::Servers(vec![self.address]), address)
     }
 
     fn stop(mut self) -> u16 {
@@ -62,6 +62,10 @@ impl Drop for Dns {
     fn drop(&mut self) {
         self.kill();
     }
+}
+
+fn asking(dns: DnsConfig, address: &str) -> Discovery {
+    Discovery { dns, ..Discovery::new(address.parse().unwrap(), 1) }
 }
 
 /// A port free for UDP and TCP, of which dnsmasq wants both.
@@ -86,7 +90,7 @@ fn live(list: &[&str]) -> ResolvedAddresses {
 #[tokio::test]
 async fn literal_addresses_need_no_dns() {
     let nobody = DnsConfig::Servers(Vec::new());
-    let mut discovery = Discovery::new("[::1]:7443".parse().unwrap(), nobody, 1);
+    let mut discovery = asking(nobody, "[::1]:7443");
     assert_eq!(discovery.resolve(clock::wall()).await, Ok(live(&["[::1]:7443"])));
 }
 
@@ -100,7 +104,7 @@ async fn a_host_name_gives_all_its_addresses() {
 
 #[tokio::test]
 async fn localhost_resolves_through_the_system_resolver() {
-    let mut discovery = Discovery::new("localhost:7443".parse().unwrap(), DnsConfig::System, 1);
+    let mut discovery = Discovery::new("localhost:7443".parse().unwrap(), 1);
     let found = discovery.resolve(clock::wall()).await.unwrap();
     assert!(found.addresses.contains(&"127.0.0.1:7443".parse().unwrap()), "{found:?}");
 }
@@ -153,7 +157,7 @@ async fn srv_records_are_found_although_the_first_name_server_denies_them() {
     // Two servers are asked at once.
     let denying = [Dns::start(0, &[]).await, Dns::start(0, &[]).await];
     let dns = DnsConfig::Servers(vec![denying[0].address, denying[1].address, knowing.address]);
-    let found = Discovery::new(SRV.parse().unwrap(), dns, 1).resolve(clock::wall()).await;
+    let found = asking(dns, SRV).resolve(clock::wall()).await;
     assert_eq!(found, Ok(live(&["127.0.0.1:7443"])));
 }
 
@@ -198,7 +202,7 @@ async fn a_name_server_that_is_silent_costs_no_more_than_the_limit() {
     let silent = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let dns = DnsConfig::Servers(vec![silent.local_addr().unwrap()]);
     let began = clock::now();
-    let nothing = Discovery::new(SRV.parse().unwrap(), dns, 1).resolve(clock::wall()).await;
+    let nothing = asking(dns, SRV).resolve(clock::wall()).await;
     assert!(nothing.is_err());
     assert!(began.elapsed() < Duration::from_secs(2 * lookup::QUERY_LIMIT_S), "{:?}", began.elapsed());
 }

@@ -8,7 +8,6 @@ pub struct SharedLimit {
     what: &'static str,
     max: u64,
     caller_max: u64,
-    is_divided: bool,
 }
 
 /// As text it names the limit. What to do about it is for its user to add.
@@ -22,19 +21,13 @@ pub struct Refusal {
 
 impl SharedLimit {
     pub const fn new(what: &'static str, max: u64) -> Self {
-        Self { what, max, caller_max: u64::MAX, is_divided: true }
+        Self { what, max, caller_max: u64::MAX }
     }
 
     /// No caller gets more than this, even if he is alone.
     #[must_use]
     pub const fn for_one_caller(self, caller_max: u64) -> Self {
         Self { caller_max, ..self }
-    }
-
-    /// A caller may take all that the others leave.
-    #[must_use]
-    pub const fn undivided(self) -> Self {
-        Self { is_divided: false, ..self }
     }
 
     /// Whether `caller` may have `amount` more. `used` is what there is already, with whose it is.
@@ -51,7 +44,7 @@ impl SharedLimit {
                 false => left = left.saturating_sub(amount),
             }
         }
-        let for_others = if self.is_divided { left / 10 } else { 0 };
+        let for_others = left / 10;
         let share = (left - for_others).min(self.caller_max);
         match wanted {
             _ if wanted <= share => Ok(()),
@@ -116,13 +109,6 @@ mod tests {
             "a has used up a share of 90 of the 100 exports that all callers have"
         );
         assert_eq!(refusal([("b", 91), ("c", 9)]), "the limit of 100 exports is reached");
-    }
-
-    #[test]
-    fn an_undivided_limit_is_reached_for_all_callers_at_once() {
-        let limit = SharedLimit::new("exports", 100).undivided();
-        assert_eq!(greedy(limit), [100, 0, 0, 0]);
-        assert!(!limit.admit("a", 1, [("a", 100)]).unwrap_err().is_own());
     }
 
     proptest! {

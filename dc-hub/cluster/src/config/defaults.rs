@@ -44,9 +44,13 @@ pub const MODULES_MAX: u64 = 64;
 pub const MODULES_MAX_RANGE: RangeInclusive<u64> = 0..=10_000;
 /// Ledgers of one site. Each restart of a site adds one per stream; it counts while recordings of it are kept, and for 30
 /// days at least.
-pub const LEDGERS_PER_SITE_MAX: usize = limits::LEDGERS_OF_SITE.max;
+pub const LEDGERS_PER_SITE_MAX: u64 = limits::LEDGERS_OF_SITE.max as u64;
+/// The range of `limits.ledgers_per_site_max`.
+pub const LEDGERS_PER_SITE_RANGE: RangeInclusive<u64> = 16..=1_000_000;
 /// Unfinished segments of one site: four segments of 10 s of each of 400 streams with 4 Mbit/s.
-pub const TAIL_BYTES_PER_SITE_MAX: u64 = (limits::UNFINISHED_MIB.max as u64) << 20;
+pub const TAIL_MB_PER_SITE_MAX: u64 = limits::UNFINISHED_MIB.max as u64;
+/// The range of `limits.tail_mb_per_site_max`.
+pub const TAIL_MB_PER_SITE_RANGE: RangeInclusive<u64> = 8..=65_536;
 
 /// Memory for what sites send: parts of 2.5 MiB from each of them at the same time, with a reserve. The minimum leaves
 /// room for other parts beside one of the largest size.

@@ -16,7 +16,6 @@ use decide::control::cases::{
 };
 use futures::future::BoxFuture;
 use serve::{ApiError, CaseFileReader, ErrorKind, Exports, HubCases, LinkSecret, OwnCase};
-use service::compat::Release;
 use wire::permit::DeletionPermit;
 use wire::shares::SharedLimit;
 
@@ -105,7 +104,7 @@ impl HubCases for Cases {
         has_caught_up.then(|| self.log.state().deletion_permit()).flatten()
     }
 
-    fn check_room(&self, caller: &str, release: Release) -> Result<(), ApiError> {
+    fn check_room(&self, caller: &str) -> Result<(), ApiError> {
         let (state, unfinished) = (self.log.state(), self.exports.own_cases());
         let room = state.cases().check_room(unfinished.len());
         room.map_err(|refusal| ApiError::new(ErrorKind::Refused, refusal.to_string()))?;
@@ -113,10 +112,9 @@ impl HubCases for Cases {
         let unfinished = unfinished.into_iter().map(|case| (case.job.by, DESCRIPTION_BYTES_MAX));
         let all: Vec<_> = kept.chain(unfinished).collect();
         let sizes = all.iter().map(|(by, bytes)| (by, *bytes as u64));
-        release
-            .limit(CASES)
+        CASES
             .admit(caller, 1, all.iter().map(|(by, _)| (by, 1)))
-            .and_then(|()| release.limit(DESCRIPTIONS).admit(caller, DESCRIPTION_BYTES_MAX as u64, sizes))
+            .and_then(|()| DESCRIPTIONS.admit(caller, DESCRIPTION_BYTES_MAX as u64, sizes))
             .map_err(|refusal| ApiError::no_room(&refusal))
     }
 

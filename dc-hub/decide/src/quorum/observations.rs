@@ -56,8 +56,6 @@ pub(super) struct SiteObservations {
     pub(super) handed_over_since: BootInstant,
     /// When the authority state last changed, as seen by this node.
     pub(super) stage_since: BootInstant,
-    /// When authority last moved to a standby, as seen by this node.
-    pub(super) standby_since: BootInstant,
     stage: crate::authority::AuthorityStage,
     /// The highest epoch in a heartbeat of the site's own recorder, if it is above the log's.
     pub(super) foreign_epoch: Option<crate::epoch::Epoch>,
@@ -109,7 +107,6 @@ impl SiteObservations {
             handed_over: BTreeMap::new(),
             handed_over_since: now,
             stage_since: now,
-            standby_since: now,
             stage: site.authority.stage(),
             foreign_epoch: None,
         }
@@ -144,10 +141,7 @@ impl SiteObservations {
         match site.authority.delegated_to() {
             None => self.standby = None,
             Some(host) if self.standby.as_ref().is_some_and(|(away, _)| away == host) => {}
-            Some(host) => {
-                self.standby = Some((host.clone(), FailureDetector::new(now)));
-                self.standby_since = now;
-            }
+            Some(host) => self.standby = Some((host.clone(), FailureDetector::new(now))),
         }
         if let Some((_, standby)) = &mut self.standby {
             standby.set_busy(Busy { crowd_at: None, ..busy });

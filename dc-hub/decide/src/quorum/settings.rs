@@ -22,8 +22,6 @@ pub struct QuorumSettings {
     pub ask_again_after_heard: Duration,
     /// The longest time to wait for an announced restart.
     pub restart_max: Duration,
-    /// A standby keeps authority for at least this long before an automatic failback.
-    pub active_min: Duration,
     /// How long an updated recorder must have been working to get its cameras back. It is longer than a trial that goes well, so
     /// the standby still records if the new version ends during that.
     pub stable_after_update: Duration,
@@ -62,7 +60,6 @@ impl Default for QuorumSettings {
             check_interval: Duration::from_secs(1),
             ask_again_after_heard: Duration::from_secs(30),
             restart_max: Duration::from_secs(600),
-            active_min: Duration::ZERO,
             stable_after_update: Duration::from_secs(20),
             relapse_after: Duration::from_secs(5),
             host_silent_max: Duration::from_secs(15),

@@ -24,7 +24,6 @@ use archive::{ArchiveReader, Result};
 use custody::storage::Storage;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use service::compat::Release;
 use service::state_file::{StateFile, VersionedState};
 use timeline::coverage::Losses;
 use tokio::sync::watch;
@@ -109,7 +108,6 @@ pub struct FetchRequests {
     logged: Mutex<LoggedFetches>,
     /// Who asked for the requests in progress, by their time. After a restart they are in nobody's share. Locked last.
     askers: Mutex<BTreeMap<UnixMicros, String>>,
-    limit: SharedLimit,
     changed: watch::Sender<u64>,
     /// Set as soon as the node has one.
     storage: OnceLock<Storage>,
@@ -137,16 +135,9 @@ impl FetchRequests {
             known,
             logged: Mutex::default(),
             askers: Mutex::default(),
-            limit: IN_PROGRESS,
             changed: watch::Sender::default(),
             storage: OnceLock::new(),
         }
-    }
-
-    /// With the limit as that release had it.
-    #[must_use]
-    pub fn like(self, release: Release) -> Self {
-        Self { limit: release.limit(IN_PROGRESS), ..self }
     }
 
     /// Adds a request, unless the same one is in progress. It is stored on disk when this returns.
@@ -201,7 +192,7 @@ impl FetchRequests {
             known.fetches.values().chain(logged.fetches.values()).any(|fetch| fetch.at == *at)
         });
         let used = pending().map(|fetch| (askers.get(&fetch.at).map_or("", String::as_str), 1));
-        self.limit.admit(caller, 1, used).map_err(FetchRefusal::TooMany)
+        IN_PROGRESS.admit(caller, 1, used).map_err(FetchRefusal::TooMany)
     }
 
     fn check_policy(&self, site: &SiteId, stream: &StreamId) -> std::result::Result<(), FetchRefusal> {

@@ -44,7 +44,7 @@ pub(super) fn user_view((user, account): (&UserName, &access::User)) -> UserView
     UserView {
         user: user.clone(),
         grants: account.grants.clone(),
-        has_password: Some(account.password.is_some()),
+        has_password: account.password.is_some(),
         identity: account.identity.clone(),
         second_factor: account.second_factor.as_ref().map(|factor| SecondFactorView {
             enrolled_us: factor.enrolled,

@@ -63,7 +63,7 @@ async fn remove_user(
     let command = AccountCommand::RemoveUser { user: user.clone() };
     let made = removal.run(user.as_str(), command, extent, dry_run).await?;
     let message = format!("account {user} is removed, and its sessions end{}", described(&made));
-    Ok(dry_run.outcome(RemovedUser { user, made: Some(made) }, message))
+    Ok(dry_run.outcome(RemovedUser { user, made }, message))
 }
 
 /// Remove an API token. It stops working at once
@@ -89,7 +89,7 @@ async fn remove_token(
     let command = AccountCommand::RemoveToken { name: name.clone() };
     let made = removal.run(&Principal::name_of_token(&name), command, extent, dry_run).await?;
     let message = format!("token {name} stops working{}", described(&made));
-    Ok(dry_run.outcome(RemovedToken { name, made: Some(made) }, message))
+    Ok(dry_run.outcome(RemovedToken { name, made }, message))
 }
 
 struct Removal<'a> {

@@ -89,7 +89,7 @@ async fn use_admin_link(State(service): App, Json(body): Json<UseAdminLink>) -> 
     Ok((Extension(note), Json(Changed { user: body.user })))
 }
 
-/// How to sign in here, and the server's time
+/// How to sign in here, and the server's time and version
 #[utoipa::path(get, path = "/about", tag = "accounts", responses((status = 200, body = SignInOptions)))]
 async fn get_about(State(service): App) -> Json<SignInOptions> {
     Json(SignInOptions {
@@ -97,6 +97,7 @@ async fn get_about(State(service): App) -> Json<SignInOptions> {
         has_openid: service.provider.is_some(),
         is_new: !service.log.state().accounts().has_administrator(),
         now_us: wire::clock::wall(),
+        version: wire::version::VERSION.to_owned(),
     })
 }
 

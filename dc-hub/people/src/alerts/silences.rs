@@ -14,7 +14,6 @@ use cluster::sharing;
 use decide::control::ControlCommand;
 use decide::control::alerts::{AlertCommand, SILENCES_MAX};
 use serve::{ApiError, AuditDetails, ErrorKind, Reach, needs};
-use service::compat::Release;
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -40,7 +39,6 @@ pub struct SilenceApi {
     looks: Semaphore,
     /// A caller adds one at a time, so he can't exceed his share with many requests at once.
     additions: Queue,
-    limit: SharedLimit,
 }
 
 type App = State<Arc<SilenceApi>>;
@@ -88,7 +86,7 @@ async fn add_silence(
     }
     let (by, _turn) = (&stored.silence.by, api.additions.turn(caller.name()).await?);
     let used = StoredSilence::all(api.alerts.log.state().alerts()).into_iter().map(|one| (one.silence.by, 1));
-    api.limit.admit(by, 1, used).map_err(|refusal| {
+    SILENCES.admit(by, 1, used).map_err(|refusal| {
         ApiError::new(ErrorKind::Refused, format!("{refusal}: end some, or silence whole sites"))
     })?;
     let mut message = match until_us {
@@ -143,15 +141,9 @@ fn oversees(caller: &Caller, silence: &Silence) -> bool {
 }
 
 impl SilenceApi {
-    pub fn new(alerts: &Alerts, status: StatusSource, release: Release) -> Arc<Self> {
+    pub fn new(alerts: &Alerts, status: StatusSource) -> Arc<Self> {
         let additions = Queue::new("requests for silences", ADDING_MAX, WAITING_MAX).for_one_caller(1);
-        Arc::new(Self {
-            alerts: alerts.clone(),
-            status,
-            looks: Semaphore::new(1),
-            additions,
-            limit: release.limit(SILENCES),
-        })
+        Arc::new(Self { alerts: alerts.clone(), status, looks: Semaphore::new(1), additions })
     }
 
     fn visible(&self, caller: &Caller) -> impl Iterator<Item = Silence> {

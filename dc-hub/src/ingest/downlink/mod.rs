@@ -122,8 +122,8 @@ impl Downlink {
     ) -> anyhow::Result<(HubEndpoints, HubTcpListener)> {
         let listen: SocketAddr = config.hub.listen;
         // Never a single lane, so that small nodes run the same code as large ones.
-        let (congestion, lanes) = (config.hub.congestion, config.hub.threads.max(2));
-        let settings = TransportSettings { congestion, lanes, ..transport_settings() };
+        let lanes = config.hub.threads.max(2);
+        let settings = TransportSettings { lanes, ..transport_settings() };
         transport::bind_hub(listen, identity, &settings, quic)
             .with_context(|| format!("listen for sites on {listen} (hub.listen)"))
     }

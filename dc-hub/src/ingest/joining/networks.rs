@@ -15,14 +15,12 @@ use decide::control::join::{JoinCommand, JoinRegistry};
 use provision::settings::camera_host;
 use recorder::recording::camera::AddressRange;
 use serve::{ApiError, Audited, DryRun, Reach, needs};
-use service::compat::Release;
 use takeover::standby::StandbyConfigStore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
 
 use super::join_service::{App, JoinService};
-use crate::compat::known_addresses::KnownAddresses;
 
 pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default().routes(needs(
@@ -118,45 +116,36 @@ pub struct AllowedNetworks {
     config: RunningConfig,
     log: ControlLog,
     accepted: Arc<StandbyConfigStore>,
-    known: Option<KnownAddresses>,
 }
 
 impl AllowedNetworks {
     /// Applies the present ranges, so call it before standbys start.
     pub async fn load(config: RunningConfig, log: ControlLog, accepted: Arc<StandbyConfigStore>) -> Self {
-        let now = config.now();
-        let known = (now.release == Release::First).then(|| KnownAddresses::open(&now.vault.dir, &accepted));
-        let mut networks = Self { config, log, accepted, known };
+        let networks = Self { config, log, accepted };
         networks.apply().await;
         networks
     }
 
     /// Returns when the log is closed.
     pub async fn follow(&mut self) {
-        let mut configurations = self.accepted.changes();
-        let awaits_sites = self.known.as_ref().is_some_and(KnownAddresses::awaits_sites);
         let (mut reloads, mut entries) = (self.config.changes(), self.log.follow());
         loop {
             let applied = self.apply().await;
             while Arc::ptr_eq(&applied, self.log.state().joins()) {
                 tokio::select! {
                     Ok(()) = reloads.changed() => break,
-                    Ok(()) = configurations.changed(), if awaits_sites => break,
                     entry = entries.next() => if entry.is_none() { return },
                 }
             }
         }
     }
 
-    async fn apply(&mut self) -> Arc<JoinRegistry> {
+    async fn apply(&self) -> Arc<JoinRegistry> {
         let joins = self.log.state().joins().clone();
         let mut addresses: CameraAddressPolicy = self.config.now().standby.clone();
         for (site, networks) in &joins.camera_networks {
             addresses
                 .add_allowed(networks.iter().filter_map(|range| Some((site.clone(), range.parse().ok()?))));
-        }
-        if let Some(known) = &mut self.known {
-            addresses.add_allowed(known.ranges(&self.accepted).await);
         }
         let accepted = self.accepted.clone();
         let _ = tokio::task::spawn_blocking(move || accepted.set_addresses(addresses)).await; // fails only when stopping

@@ -31,16 +31,16 @@ use decide::control::review::ReviewCause;
 use decide::control::store_keys::StoreKeyCommand;
 use decide::control::{ControlCommand, ControlState, NodeRole};
 use enroll::address::NodeAddress;
-use enroll::install::{Installer, toml_string};
+use enroll::install::Installer;
 use enroll::messages::MachineKind;
 use enroll::recovery_key::RecoveryKey;
 use futures::future::LocalBoxFuture;
 use people::audit_log;
 use serde::Serialize;
-use service::compat::Release;
-use service::config::check::EnumSetting;
+use service::config::loader;
 use service::private_file;
 use store::{Bucket, Location};
+use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, value};
 use wire::UnixMicros;
 use wire::transport::Identity;
 
@@ -78,9 +78,9 @@ pub fn rebuild(arguments: &RebuildArgs) -> LocalBoxFuture<'_, Result<Rebuilt>> {
 async fn rebuild_from_store(arguments: &RebuildArgs) -> Result<Rebuilt> {
     let recovery = RecoveryKey::read(&arguments.recovery_key_file)?;
     let file = std::path::absolute(&arguments.config.config)?;
-    let own_text = own_configuration(&file, arguments.store.as_deref())?;
+    let mut settings = own_configuration(&file, arguments.store.as_deref())?;
     let (installer, draft) = (Installer::new(&file, MachineKind::Node)?, Draft::beside(&file));
-    let own = draft.outline(&own_text)?;
+    let own = draft.outline(&settings.to_string())?;
     let bucket = Bucket::open(&own.store)?;
     let past = match &arguments.as_of {
         Some(time) => Some(Past::open(&bucket, time, own.store.lock).await?),
@@ -102,17 +102,8 @@ async fn rebuild_from_store(arguments: &RebuildArgs) -> Result<Rebuilt> {
     let earlier =
         source.nodes.iter().find(|node| Some(&node.name) == own.name.as_ref()).unwrap_or(&source.nodes[0]);
     let name = own.name.clone().unwrap_or_else(|| earlier.name.clone());
-    let earlier_text =
-        earlier.file(NodeFiles::CONFIGURATION).and_then(|bytes| input::file::decode(&bytes).ok());
-    let earlier_text = earlier_text.unwrap_or_default();
-    if own.store.lock.is_none() && earlier_text.lines().any(|line| line.trim_start().starts_with("lock_days"))
-    {
-        source
-            .warnings
-            .push("the old hub has locked its objects: add store.lock_days to the configuration".to_owned());
-    }
-    let text = config_text::completed(&own_text, &earlier_text);
-    let outline = draft.outline(&text)?;
+    take_over_settings(&mut settings, earlier, own.store.lock.is_some(), &mut source.warnings);
+    let outline = draft.outline(&settings.to_string())?;
     check_empty(&outline)?;
     check_name(&state, &name)?;
 
@@ -124,8 +115,13 @@ async fn rebuild_from_store(arguments: &RebuildArgs) -> Result<Rebuilt> {
     let address = arguments.address.as_ref().map(ToString::to_string).or_else(of_member).or_else(in_log);
     let address = address.filter(|address| !address.is_empty());
     let node = unused_id(&state).max(own.node.unwrap_or_default());
-    let text = alone(&text, &name, node, address.as_deref());
-    let text = if outline.states_wait { text } else { with_wait(text, &state, &draft, &mut source.warnings) };
+    make_only_member(&mut settings, &name, node.try_into()?, address.as_deref());
+    if !outline.states_wait {
+        // The hub's wait, and at least that of a new hub.
+        let seconds = state.shorten_after().as_secs().max(api::defaults::NEW_SHORTEN_AFTER_S);
+        config_text::set(&mut settings, ("vault", "shorten_after_s"), value(i64::try_from(seconds)?));
+    }
+    let text = settings.to_string();
 
     let host = address.as_ref().and_then(|address| Some(address.parse::<NodeAddress>().ok()?.host));
     let credentials =
@@ -144,10 +140,6 @@ async fn rebuild_from_store(arguments: &RebuildArgs) -> Result<Rebuilt> {
 
     let (vault, control) = (&config.vault.dir, &config.control.dir);
     [vault, control].into_iter().try_for_each(|dir| installer.create_data_folder(dir))?;
-    let release = Release::from_name(&earlier.release);
-    if release != Release::default() {
-        release.remember(vault);
-    }
     let lost = audit_copies::download(&source.bucket, &source.keyring, &vault.join(audit_log::DIR)).await?;
     source.warnings.extend(lost);
     // Only now, so that a mistake in the configuration changes nothing in the store.
@@ -202,20 +194,53 @@ async fn complete(source: &Source, arguments: &RebuildArgs) -> Result<Completed>
 }
 
 /// The operator's file, which may be missing, with the store of the command line.
-fn own_configuration(file: &Path, store: Option<&str>) -> Result<String> {
+fn own_configuration(file: &Path, store: Option<&str>) -> Result<DocumentMut> {
     let text = match input::file::read_text(file, input::file::CONFIGURATION) {
         Err(error) if error.is_missing() => String::new(),
         other => other.map_err(|error| anyhow::anyhow!("{} {error}", file.display()))?,
     };
-    let Some(store) = store else { return Ok(text) };
+    let mut settings = parse(&text).with_context(|| file.display().to_string())?;
+    let Some(store) = store else { return Ok(settings) };
     let location = Location::read(store).map_err(|error| anyhow::anyhow!("--store {error}"))?;
-    let has_section = config_text::has_section(&text, "store");
     ensure!(
-        has_section || matches!(location, Location::Directory(_)),
+        settings.contains_key("store") || matches!(location, Location::Directory(_)),
         "a bucket needs credentials: instead of --store, write a [store] section into {}",
         file.display()
     );
-    Ok(config_text::with_value(&text, ("store", "url"), &toml_string(input::pasted::trim(store))))
+    config_text::set(&mut settings, ("store", "url"), value(input::pasted::trim(store)));
+    Ok(settings)
+}
+
+fn parse(text: &str) -> Result<DocumentMut> {
+    // The parser's own words quote the line, which may have a password.
+    text.parse().map_err(|error: toml_edit::TomlError| anyhow::Error::msg(loader::syntax(&error.to_string())))
+}
+
+/// Adds what the operator's file lacks from that of the `earlier` node, and warns of what is left out.
+fn take_over_settings(
+    settings: &mut DocumentMut,
+    earlier: &NodeFiles,
+    locks: bool,
+    warnings: &mut Vec<String>,
+) {
+    let text = earlier.file(NodeFiles::CONFIGURATION).and_then(|bytes| input::file::decode(&bytes).ok());
+    let stored = match parse(&text.unwrap_or_default()) {
+        Ok(stored) => stored,
+        Err(error) => {
+            return warnings.push(format!("nothing is taken from the old hub's configuration: {error}"));
+        }
+    };
+    if !locks && stored.get("store").is_some_and(|store| store.get("lock_days").is_some()) {
+        warnings
+            .push("the old hub has locked its objects: add store.lock_days to the configuration".to_owned());
+    }
+    let dropped = config_text::complete(settings, stored);
+    if !dropped.is_empty() {
+        let keys = dropped.join(", ");
+        warnings.push(format!(
+            "this version doesn't know these keys of the old hub, and leaves them out: {keys}"
+        ));
+    }
 }
 
 fn check_empty(outline: &Outline) -> Result<()> {
@@ -225,7 +250,7 @@ fn check_empty(outline: &Outline) -> Result<()> {
         !ControlLog::exists(&outline.control_dir),
         "control.dir {control} already has a control log: {ADVICE}"
     );
-    // What an earlier attempt leaves.
+    // What an earlier attempt leaves, also one by release 0.6.0.
     let is_harmless = |path: &Path| {
         [audit_log::DIR, "behaves-like", "lost+found"].iter().any(|name| path.ends_with(name))
             || path == outline.control_dir
@@ -243,25 +268,22 @@ fn unused_id(state: &ControlState) -> u64 {
     state.nodes().keys().chain(state.joins().nodes.keys()).map(|node| node.0).max().unwrap_or_default() + 1
 }
 
-/// The configuration of a full node that is the only member.
-fn alone(text: &str, name: &str, node: u64, address: Option<&str>) -> String {
-    let name = toml_string(name);
-    let text = config_text::with_value(text, ("hub", "name"), &name);
-    let text = config_text::with_value(&text, ("control", "node"), &node.to_string());
-    let text = config_text::without_section(&text, "control.member");
-    let Some(address) = address.map(toml_string) else { return text };
-    format!("{text}\n[[control.member]]\nnode = {node}\nname = {name}\naddress = {address}\n")
-}
-
-/// The hub's wait, and at least that of a new hub.
-fn with_wait(text: String, state: &ControlState, draft: &Draft, warnings: &mut Vec<String>) -> String {
-    let seconds = state.shorten_after().as_secs().max(api::defaults::NEW_SHORTEN_AFTER_S).to_string();
-    let in_section = config_text::with_value(&text, ("vault", "shorten_after_s"), &seconds);
-    let dotted = format!("vault.shorten_after_s = {seconds}\n{text}");
-    [in_section, dotted].into_iter().find(|text| draft.outline(text).is_ok()).unwrap_or_else(|| {
-        warnings.push(format!("add `shorten_after_s = {seconds}` to `vault` in the configuration"));
-        text
-    })
+/// Makes it the configuration of a full node that is the only member.
+fn make_only_member(settings: &mut DocumentMut, name: &str, node: i64, address: Option<&str>) {
+    config_text::set(settings, ("hub", "name"), value(name));
+    config_text::set(settings, ("control", "node"), value(node));
+    if let Some(control) = settings["control"].as_table_like_mut() {
+        control.remove("member");
+    }
+    if let Some(address) = address {
+        let member =
+            Table::from_iter([("node", value(node)), ("name", value(name)), ("address", value(address))]);
+        config_text::set(
+            settings,
+            ("control", "member"),
+            Item::ArrayOfTables(ArrayOfTables::from_iter([member])),
+        );
+    }
 }
 
 /// The operator's file stays beside it, as it was before the first attempt.

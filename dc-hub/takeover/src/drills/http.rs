@@ -9,6 +9,8 @@ use api::drills::{
 };
 use api::status::human;
 use axum::extract::{Path, Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use decide::SiteId;
 use serde::Deserialize;
@@ -20,7 +22,7 @@ use utoipa_axum::routes;
 
 use super::gather::{Gathered, Wanted, WantedDrills};
 use super::summary::{KnownDrills, summarize};
-use super::{DrillService, requests, steps};
+use super::{DrillService, picture, requests, steps};
 
 /// Number of drills on a page of the list.
 const LISTED_MAX: usize = 100;
@@ -30,6 +32,7 @@ pub fn routes() -> OpenApiRouter<DrillService> {
         .routes(needs(Right::View, Reach::AnySite, routes!(list_drills)))
         .routes(needs(Right::Operate, Reach::AnySite, routes!(start_drill)))
         .routes(needs(Right::View, Reach::AnySite, routes!(get_drill)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(get_drill_picture)))
         .routes(needs(Right::Operate, Reach::AnySite, routes!(stop_drill)))
 }
 
@@ -181,6 +184,26 @@ async fn get_drill(
     let measured = measured.map(|(site, _)| site).filter(is_visible).collect();
     let reports = reports.into_iter().map(steps::with_steps).collect();
     Ok(Json(DrillDetails { summary, running, measured, reports }))
+}
+
+/// One site's part in a drill, as a picture
+#[utoipa::path(
+    get,
+    path = "/drills/{id}/{picture}",
+    tag = "drills",
+    responses((status = 200, body = String, content_type = "image/svg+xml")),
+)]
+async fn get_drill_picture(
+    drills: State<DrillService>,
+    caller: Extension<Caller>,
+    Path((id, name)): Path<(String, String)>,
+) -> Result<Response, ApiError> {
+    let Json(details) = get_drill(drills, caller, Path(id)).await?;
+    let is_wanted = |report: &&Report| name.strip_suffix(".svg") == Some(report.site.as_str());
+    let report = details.reports.iter().map(|with_steps| &with_steps.report).find(is_wanted);
+    let report = report
+        .ok_or_else(|| ApiError::not_found("no node that answers has a report of this site in this drill"))?;
+    Ok(([(header::CONTENT_TYPE, "image/svg+xml")], picture::draw(report)).into_response())
 }
 
 impl DrillService {

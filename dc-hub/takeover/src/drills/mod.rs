@@ -8,6 +8,7 @@
 //! | `measure` | who recorded when, and a comparison of the frames |
 //! | `report` | whether everything happened as expected (pure) |
 //! | `steps`, `summary` | a report as consecutive steps; the reports of all sites together (pure) |
+//! | `picture` | a report as an SVG picture (pure) |
 //! | `store` | reports, kept beside the vault |
 //! | `gather` | the reports of all nodes |
 //! | `period` | the drills of each site in a period |
@@ -24,6 +25,7 @@ pub mod http;
 mod kinds;
 mod measure;
 mod period;
+mod picture;
 mod report;
 mod requests;
 mod schedule;

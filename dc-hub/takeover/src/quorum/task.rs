@@ -73,7 +73,7 @@ pub(super) async fn run(
     let QuorumPorts { peers, mut peer_messages, mut heard, standby, mut facts, site_authority, marks, load } =
         ports;
     let (me, log, config, cancel) = (node.me(), node.log, node.config.now(), node.workers.shutdown_token());
-    let settings = QuorumSettings { active_min: config.failback_active_min, ..QuorumSettings::default() };
+    let settings = QuorumSettings::default();
     let (standby, outputs) = standby.unzip();
     let (mut answers, mut beats, mut head_starts) = outputs.map_or_else(Default::default, |all| {
         (Some(all.answers), Some(all.heartbeats), Some(all.head_starts))

@@ -54,15 +54,6 @@ struct StoredConfig {
     unmapped: Arc<StandbyConfig>,
 }
 
-/// Where a site's cameras are, as seen from this node.
-pub struct CameraHosts {
-    pub site: SiteId,
-    /// When the certificate was issued with which the site has named them.
-    pub certificate: UnixMicros,
-    /// Names and addresses, as in URLs.
-    pub hosts: BTreeSet<String>,
-}
-
 pub struct StandbyConfigStore {
     dir: PathBuf,
     key: OpeningKey,
@@ -241,15 +232,6 @@ impl StandbyConfigStore {
         let without =
             kept.iter().filter(|(site, kept)| !kept.accepted.cameras.is_empty() && !allowed.contains(site));
         without.map(|(site, _)| (site.clone(), address_map::example_config(site))).collect()
-    }
-
-    pub fn camera_hosts(&self) -> Vec<CameraHosts> {
-        let of_site = |(site, kept): (&SiteId, &StoredConfig)| {
-            let streams = kept.accepted.cameras.iter().flat_map(|camera| &camera.streams);
-            let hosts = streams.filter_map(|stream| stream.url.host_str()).map(str::to_owned).collect();
-            CameraHosts { site: site.clone(), certificate: kept.version.certificate, hosts }
-        };
-        self.kept.lock().iter().map(of_site).collect()
     }
 
     /// Changes with every new configuration.

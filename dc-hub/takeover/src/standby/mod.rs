@@ -59,7 +59,6 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 
 use crate::gateways::Gateways;
-pub use config_store::CameraHosts;
 pub use config_store::{StandbyConfigStore, StandbyConfigStoreError};
 pub use head_starts::HeadStarts;
 pub use modules::StandbyModules;

@@ -6,7 +6,6 @@ use ureq::http::Method;
 
 use crate::commands::common::CommonArgs;
 use crate::commands::table::{Table, cell, number};
-use crate::commands::target::or_too_old;
 use crate::commands::time::Clock;
 use crate::commands::{colours, line, slug};
 
@@ -28,19 +27,14 @@ pub struct Args {
 impl Args {
     pub(super) fn run(&self) -> anyhow::Result<bool> {
         let hub = self.common.open()?;
-        let too_old = or_too_old(format!(
-            "{} has no alarms: it is a site, or a hub that has to be updated first",
-            hub.base()
-        ));
         if let Some(id) = self.acknowledge {
             let note = AlarmNote { note: self.note.clone().unwrap_or_default() };
             let path = format!("/alarms/{id}/acknowledgement");
-            let answer = hub.call::<Outcome<Alarm>>(Method::POST, &path, Some(&note)).map_err(too_old)?;
+            let answer = hub.call::<Outcome<Alarm>>(Method::POST, &path, Some(&note))?;
             return self.common.show(true, &answer, &line(&answer.message));
         }
         let query = self.site.as_ref().map(|site| format!("?site={site}")).unwrap_or_default();
-        let list =
-            hub.call::<AlarmList>(Method::GET, &format!("/alarms{query}"), None::<&()>).map_err(too_old)?;
+        let list = hub.call::<AlarmList>(Method::GET, &format!("/alarms{query}"), None::<&()>)?;
         self.common.show(list.trouble.is_none(), &list, &render(&list, &Clock::system()))
     }
 }

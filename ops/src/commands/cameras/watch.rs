@@ -10,11 +10,10 @@ use super::arguments::Watch;
 use crate::client::{Client, clean, clean_lines};
 use crate::commands::camera::{CameraArgs, SelectedStream};
 use crate::commands::print;
-use crate::commands::target::or_too_old;
 
 pub(super) fn url(client: &Client, wanted: &Watch) -> anyhow::Result<()> {
     let chosen = choose(client, wanted)?;
-    let server = client.fetch::<RtspServer>("/rtsp").map_err(too_old(client, "an RTSP server"))?.value;
+    let server = client.fetch::<RtspServer>("/rtsp")?.value;
     let SelectedStream { site, camera, stream } = &chosen;
     let urls: Vec<_> = server.listeners.iter().map(|one| one.url_of(site, camera, stream)).collect();
     let ([best, ..], [url, others @ ..]) = (&server.listeners[..], &urls[..]) else {
@@ -41,7 +40,7 @@ pub(super) fn sdp(client: &Client, wanted: &Watch) -> anyhow::Result<()> {
     let chosen = choose(client, wanted)?;
     let SelectedStream { site, camera, stream } = &chosen;
     let path = format!("/sites/{site}/cameras/{camera}/multicast.sdp?stream={stream}");
-    let file = client.get_text(&path).map_err(too_old(client, "multicast"))?;
+    let file = client.get_text(&path)?;
     ensure!(file.starts_with("v=0"), client.unexpected("no SDP file"));
     match wanted.site.common.json {
         true => chosen.print_result(true, &json!({ "sdp": file }))?,
@@ -55,8 +54,4 @@ pub(super) fn sdp(client: &Client, wanted: &Watch) -> anyhow::Result<()> {
 
 fn choose(client: &Client, wanted: &Watch) -> anyhow::Result<SelectedStream> {
     CameraArgs::new(&wanted.camera, Some(wanted.site.site.clone()), wanted.stream.clone()).choose(client)
-}
-
-fn too_old(client: &Client, feature: &str) -> impl FnOnce(anyhow::Error) -> anyhow::Error {
-    or_too_old(format!("{} runs a release without {feature}: update it", client.base()))
 }

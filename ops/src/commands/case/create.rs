@@ -78,14 +78,7 @@ impl CreateArgs {
         let Some(job) = &created.export else {
             return self.common.report(&created, &created.message);
         };
-        if job.case.is_none() {
-            daemon.delete(&format!("/exports/{}", job.id))?;
-            bail!("{} runs a release without cases: update it. No hold was placed", daemon.base());
-        }
         eprintln!("{}", clean(&created.message));
-        if self.other_streams && !job.other_streams {
-            eprintln!("note: {} runs a release that adds no other streams: update it", daemon.base());
-        }
         let job = wait_for(&daemon, job)?;
         let mut text = show::case(&job, &clock);
         if let Some((part, output)) = part.zip(output) {

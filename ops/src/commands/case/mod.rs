@@ -187,10 +187,6 @@ fn choose(list: ExportList, typed: &str) -> anyhow::Result<Job> {
 fn link(daemon: &Client, job: &Job, new: &NewCaseLink) -> anyhow::Result<(CreatedCaseLink, String)> {
     let path = format!("/exports/{}/links", job.id);
     let mut created = daemon.call::<CreatedCaseLink>(Method::POST, &path, Some(new))?.typed;
-    if let Some(link) = created.link.as_ref().filter(|_| new.with_password && created.password.is_none()) {
-        daemon.delete(&format!("{path}/{}", link.number))?;
-        bail!("{} runs a release whose links have no password: update it", daemon.base());
-    }
     let advice = match created.url {
         Some(_) => "",
         None => " Its beginning must be an address that the recipient can reach.",

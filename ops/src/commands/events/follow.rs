@@ -7,7 +7,7 @@ use std::time::Duration;
 use api::events::{EventId, TypedEvent};
 use wire::UnixMicros;
 
-use super::search::{Extent, Found, Search, cells, too_old};
+use super::search::{Extent, Found, Search, cells};
 use crate::client::{Client, Verbatim, clean};
 use crate::commands::colours;
 use crate::commands::table::Table;
@@ -56,7 +56,7 @@ pub(super) fn run(daemon: &Client, search: &Search, first: &Found, json: bool) -
         news.clear();
         std::thread::sleep(INTERVAL);
         let extent = Extent { from: first.range.from_us.max(until - LATE_MAX), to: None, limit: EVENTS_MAX };
-        match search.run(daemon, extent).and_then(|found| found.ok_or_else(|| too_old(daemon))) {
+        match search.run(daemon, extent) {
             Ok(mut found) => {
                 found
                     .events

@@ -18,7 +18,7 @@ use super::target::TargetArgs;
 use super::time::{Clock, FORMS};
 use super::{colours, print, print_result};
 use crate::client::{Client, Verbatim, clean};
-use search::{Extent, Found, Search, too_old};
+use search::{Extent, Found, Search};
 
 /// Arguments of `holdfast events`.
 #[derive(clap::Args, Clone, Debug)]
@@ -85,8 +85,7 @@ pub struct Args {
 struct OfCamera<'a> {
     #[serde(flatten)]
     entries: &'a Verbatim<Events>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    typed_events: Option<&'a [Verbatim<TypedEvent>]>,
+    typed_events: &'a [Verbatim<TypedEvent>],
 }
 
 /// What one call shows.
@@ -180,7 +179,7 @@ impl Args {
 }
 
 impl Listing<'_> {
-    fn find(&self, search: &Search) -> anyhow::Result<Option<Found>> {
+    fn find(&self, search: &Search) -> anyhow::Result<Found> {
         let (from, to) = self.range;
         // A daemon whose clock is ahead has events after our present.
         let to = (!self.args.follow && to != self.clock.now).then_some(to);
@@ -195,12 +194,7 @@ impl Listing<'_> {
 
     fn search(&self, stream: Option<&SelectedStream>) -> anyhow::Result<bool> {
         let search = self.args.search(stream)?;
-        let Some(found) = self.find(&search)? else {
-            return match (stream, self.args.kinds().as_slice()) {
-                (Some(stream), [kind]) if self.args.is_plain() => self.entries(stream, kind),
-                _ => Err(too_old(&self.daemon)),
-            };
-        };
+        let found = self.find(&search)?;
         match (self.args.follow, self.args.json, stream) {
             (true, json, _) => follow::run(&self.daemon, &search, &found, json),
             (false, true, _) if search.visits => print_result(true, &found.as_visits()?).map(|()| true),
@@ -226,16 +220,9 @@ impl Listing<'_> {
         let all = entries::fetch(&self.daemon, stream, self.range, "")?;
         let found = self.find(&self.args.search(Some(stream))?)?;
         if self.args.json {
-            let typed_events = found.as_ref().map(|found| found.events.as_slice());
+            let typed_events = &found.events;
             return stream.print_result(true, &OfCamera { entries: &all, typed_events }).map(|()| true);
         }
-        let Some(found) = found else {
-            eprintln!(
-                "note: {} is of a release without typed events, so these are its entries",
-                self.daemon.base()
-            );
-            return self.print(Some(stream), &self.describe(&all));
-        };
         let (mut text, mut notes) = (found.describe(&self.clock, colours()), all.typed.clone());
         notes.events.retain(|event| event.kind != ENTRY_KIND && event.kind != entries::METADATA);
         if !notes.events.is_empty() {

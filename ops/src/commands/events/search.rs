@@ -5,7 +5,7 @@ use api::footage::Period;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::client::{ApiError, Client, Verbatim, clean};
+use crate::client::{Client, Verbatim, clean};
 use crate::commands::table::{Cell, Table, Tone, cell};
 use crate::commands::time::Clock;
 
@@ -52,30 +52,14 @@ struct SentEvents {
 }
 
 impl Search {
-    /// `None` if the daemon is of a release without typed events.
-    pub(super) fn run(&self, daemon: &Client, mut extent: Extent) -> anyhow::Result<Option<Found>> {
+    pub(super) fn run(&self, daemon: &Client, mut extent: Extent) -> anyhow::Result<Found> {
         let (mut found, mut elsewhere, mut after) = (Found::default(), Vec::new(), None);
         loop {
             let limit = PAGE_MAX.min(extent.limit - found.events.len());
-            let page = match daemon
-                .fetch::<EventPage>(&self.path(Extent { limit, ..extent }, after.as_deref()))
-            {
-                Ok(answer) => answer.value,
-                Err(error) if error.downcast_ref().is_some_and(|error: &ApiError| error.is_unknown_path) => {
-                    return Ok(None);
-                }
-                Err(error) => return Err(error),
-            };
+            let page =
+                daemon.fetch::<EventPage>(&self.path(Extent { limit, ..extent }, after.as_deref()))?.value;
             found.events.extend(SentEvents::deserialize(serde_json::to_value(&page)?)?.events);
             let page = page.typed;
-            // A daemon of release d11159c3 ignores both wishes.
-            let is_met =
-                |event: &TypedEvent| self.conditions.iter().all(|one| one.is_met_in(&event.details.fields));
-            anyhow::ensure!(
-                page.visits == self.visits && page.events.iter().all(is_met),
-                "{} is of a release that can't search for visits or fields: update it.",
-                daemon.base()
-            );
             elsewhere.extend(page.elsewhere);
             (extent.to, found.range, after) = (Some(page.range.to_us), page.range, page.next);
             if after.is_none() || found.events.len() >= extent.limit {
@@ -86,7 +70,7 @@ impl Search {
         elsewhere.sort();
         elsewhere.dedup();
         let elsewhere = (!elsewhere.is_empty()).then(|| elsewhere.join("; "));
-        Ok(Some(Found { more: after.is_some(), elsewhere, ..found }))
+        Ok(Found { more: after.is_some(), elsewhere, ..found })
     }
 
     fn path(&self, extent: Extent, after: Option<&str>) -> String {
@@ -147,13 +131,6 @@ impl Found {
         }
         text
     }
-}
-
-pub(super) fn too_old(daemon: &Client) -> anyhow::Error {
-    anyhow::anyhow!(
-        "{} is of a release that can't search for events: update it, or list one camera's with `holdfast events CAMERA`.",
-        daemon.base()
-    )
 }
 
 /// `is_one_day`: a heading names the day.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use api::error::ErrorKind;
 use api::events::{IMPORTED_EVENTS_MAX, ImportedEvents, KeyedEvent, PostedEvent};
 use fleet_file::sheet::JournalEntry;
@@ -56,7 +56,8 @@ pub(super) fn upload(daemon: &Client, path: &str, entries: &[JournalEntry]) -> a
         let (batch, rest) = left.split_at(batch_length(left));
         match upload.send_batch(batch) {
             Ok(()) => left = rest,
-            Err(error) if rules_out_bulk(&error) => break,
+            // A till may not import in bulk.
+            Err(error) if is(&error, ErrorKind::Forbidden) => break,
             Err(error) => return Err(error.context(stopped(first))),
         }
     }
@@ -85,15 +86,10 @@ impl Upload<'_> {
 
     fn send_one(&mut self, row: &Row) -> anyhow::Result<()> {
         let KeyedEvent { key, event } = &row.keyed;
-        let faster = "; with the role operator, and a hub or site after 0.5.0, an import is much faster";
+        let faster = "; with the role operator, an import is much faster";
         match self.post::<PostedEvent>(self.path, &serde_json::to_value(event)?, key, faster) {
             Ok(posted) if posted.repeated => self.done.repeated += 1,
-            Ok(posted) => {
-                let has_fields = posted.event.details.fields.len() == event.details.fields.len();
-                let base = self.daemon.base();
-                ensure!(has_fields, "{base} is of a release whose events have no fields: update it");
-                self.done.added += 1;
-            }
+            Ok(_) => self.done.added += 1,
             Err(error) if is(&error, ErrorKind::InvalidRequest) => self.note_refusal(row, &error.to_string()),
             Err(error) => return Err(error),
         }
@@ -153,12 +149,6 @@ fn batch_length(rows: &[Row]) -> usize {
         bytes <= BATCH_BYTES_MAX
     };
     rows.iter().take(IMPORTED_EVENTS_MAX).take_while(fits).count().max(1)
-}
-
-/// Whether the error says that this caller, such as a till, or this daemon can't import in bulk.
-fn rules_out_bulk(error: &anyhow::Error) -> bool {
-    is(error, ErrorKind::Forbidden)
-        || error.downcast_ref().is_some_and(|error: &ApiError| error.is_unknown_path)
 }
 
 fn is(error: &anyhow::Error, kind: ErrorKind) -> bool {

@@ -12,7 +12,6 @@ fn gap(site: &str, camera: &str, (from, to): (i64, i64), cause: Option<&str>, de
     })
 }
 
-/// Of an answer without incidents, as from release 1928378e.
 fn describe(gaps: &[Value], unknown: &[Value], more: Value) -> String {
     let mut answer = json!({
         "from_us": BEGIN * 1_000_000, "to_us": (BEGIN + 3600) * 1_000_000, "cameras": 12, "gaps": gaps, "gaps_more": 0,
@@ -22,7 +21,7 @@ fn describe(gaps: &[Value], unknown: &[Value], more: Value) -> String {
     for (key, value) in more.as_object().unwrap() {
         answer[key] = value.clone();
     }
-    super::describe(&compat::with_incidents(serde_json::from_value(answer).unwrap()), &Clock::system(), false)
+    super::describe(&serde_json::from_value::<Gaps>(answer).unwrap().grouped(), &Clock::system(), false)
 }
 
 /// Without headings and times of day, which depend on the zone.

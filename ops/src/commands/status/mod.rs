@@ -17,14 +17,13 @@ use api::names::SiteNames;
 use api::pairs::Pair;
 use api::status::{CurrentRecorder, SiteRecording, Status, Storage, WorkerState};
 use serde_json::json;
-use service::compat::Release;
 use wire::UnixMicros;
 
 use super::recording::sentence;
 use super::table::{Table, Tone, cell};
 use super::target::TargetArgs;
 use super::time::Clock;
-use super::{human, print, print_answer, print_json};
+use super::{human, print, print_answer};
 
 /// With more cameras than this, a site without problems takes one line.
 const CAMERAS_LISTED_MAX: usize = 40;
@@ -64,9 +63,6 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     }
     let ok = status.problems().is_empty();
     match args.json {
-        true if response.release == Release::First => {
-            print_json(&crate::compat::status_json(&status, view.at)?)?
-        }
         true => print(&(script::to_json(status, view.at)? + "\n"))?,
         false => print(&describe(&status, &view))?,
     }

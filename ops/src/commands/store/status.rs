@@ -7,7 +7,6 @@ use wire::UnixMicros;
 use crate::client::clean;
 use crate::commands::common::CommonArgs;
 use crate::commands::table::{Cell, Table, Tone, cell, number};
-use crate::commands::target::explain_refusal;
 use crate::commands::time::Clock;
 use crate::commands::{colours, human};
 
@@ -28,9 +27,7 @@ pub struct Args {
 
 pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     let client = args.common.open()?;
-    let lacks = "can't use an object store: update it";
-    let explain = |error| explain_refusal(&client, error, |hub| hub.store.is_none(), lacks);
-    let response = client.fetch::<StoreStatus>("/store").map_err(explain)?;
+    let response = client.fetch::<StoreStatus>("/store")?;
     let store = response.value;
     let ok = store.summary.state == StoreState::Working && store.problems.is_empty();
     args.common.show(ok, &store, &describe(&store, &Clock::system().at(response.now), colours()))

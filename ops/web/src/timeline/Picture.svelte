@@ -42,7 +42,7 @@
   let undecodable = $state.raw<string[]>([]);
   /** When another stream was recorded, but not the one that stands in for it: a standby records only one. */
   let standInLacks = $state(-Infinity);
-  /** A server of an earlier release ignores the wish. */
+  /** Set if this browser can't decode the conversion to H.264 either. */
   let isNeverConverted = $state(false);
   let refusal = $state<string>();
   let stills = $state(false);

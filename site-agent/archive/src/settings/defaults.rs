@@ -17,5 +17,3 @@ pub const BALLAST_BYTES: u64 = 64_000_000;
 pub const SCRUB_DAYS: f64 = 30.0;
 /// The range of both. 0 means never.
 pub const SCRUB_DAYS_RANGE: RangeInclusive<f64> = 0.0..=3_650.0;
-/// No limit is set, so the scrub derives one from the disks.
-pub const SCRUB_RATE_MAX: f64 = f64::INFINITY;

@@ -1,5 +1,4 @@
 //! The settings of an archive: its disks, and the defaults of its limits.
 
-pub mod compat;
 pub mod defaults;
 pub mod disks;

@@ -9,6 +9,8 @@ use service::config::check::Validator;
 use service::config::values::Text;
 use wire::SiteId;
 
+use super::defaults::WINDOW_SPREAD;
+
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// A daily period; it may span midnight.
@@ -20,10 +22,10 @@ pub struct DailyWindow {
 }
 
 impl DailyWindow {
-    /// Adds the site's individual delay, of less than `spread`, to the start.
+    /// Adds the site's individual delay to the start, so that not all sites begin at once.
     #[must_use]
-    pub fn spread(self, site: &SiteId, spread: Duration) -> Self {
-        Self { from: self.from.wrapping_add(share(site, spread)), ..self }
+    pub fn spread(self, site: &SiteId) -> Self {
+        Self { from: self.from.wrapping_add(share(site, WINDOW_SPREAD)), ..self }
     }
 }
 
@@ -34,11 +36,10 @@ pub struct WindowSection {
     pub to: Option<Text>,
 }
 
-/// Validates the windows and adds the site's individual delay, of less than `spread`, to their start.
+/// Validates the windows and adds the site's individual delay to their start.
 pub fn validate_windows(
     sections: Vec<WindowSection>,
     site: Option<&SiteId>,
-    spread: Duration,
     check: &mut Validator,
 ) -> Vec<DailyWindow> {
     let windows = sections.into_iter().enumerate().filter_map(|(at, section)| {
@@ -52,13 +53,13 @@ pub fn validate_windows(
         if length.is_zero() {
             let message = "is the same as from; for the whole day leave the window out, and replicate = \"live\"";
             check.problem(&key("to"), message);
-        } else if length <= spread {
-            let minutes = spread.as_secs() / 60;
+        } else if length <= WINDOW_SPREAD {
+            let minutes = WINDOW_SPREAD.as_secs() / 60;
             let message = format!("must be longer than {minutes} min, because sites start with a delay of up to {minutes} min after a window opens");
             check.problem(&key("to"), message);
         }
         let window = DailyWindow { from, to };
-        Some(site.map_or(window, |site| window.spread(site, spread)))
+        Some(site.map_or(window, |site| window.spread(site)))
     });
     windows.collect()
 }

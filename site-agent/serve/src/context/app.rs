@@ -12,7 +12,6 @@ use axum::extract::State;
 use parking_lot::Mutex;
 use playback::still::PictureCache;
 use playback::transcoder::Transcoders;
-use service::compat::Release;
 use service::metrics::Metrics;
 use wire::SiteId;
 
@@ -91,7 +90,6 @@ pub struct ApiState {
     /// Requests that read a lot.
     pub(crate) backgrounds: WorkQueue,
     pub(crate) rtsp: Mutex<RtspState>,
-    pub(crate) release: Release,
 }
 
 impl ApiState {

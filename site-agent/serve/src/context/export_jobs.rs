@@ -10,7 +10,6 @@ use access::SecretHash;
 use api::footage::{CaseLink, Job, JobState};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use service::compat::Release;
 use service::state_file::{self, StateFile};
 use tokio::sync::Notify;
 use wire::UnixMicros;
@@ -213,8 +212,8 @@ impl Exports {
     }
 
     /// Whether the caller may have another job. Those that wait or are kept count, also if they have failed.
-    pub(crate) fn check_room(&self, caller: &str, release: Release) -> Result<(), Refusal> {
-        release.limit(JOBS).admit(caller, 1, self.jobs.lock().jobs.values().map(|job| (&job.by, 1)))
+    pub(crate) fn check_room(&self, caller: &str) -> Result<(), Refusal> {
+        JOBS.admit(caller, 1, self.jobs.lock().jobs.values().map(|job| (&job.by, 1)))
     }
 
     /// Callers take turns, each with his oldest job.

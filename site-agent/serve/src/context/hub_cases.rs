@@ -8,7 +8,6 @@ use std::time::Duration;
 use access::SecretHash;
 use api::footage::{CaseLink, Job};
 use futures::future::BoxFuture;
-use service::compat::Release;
 use wire::permit::DeletionPermit;
 
 use crate::context::export_jobs::{Exports, LinkSecret, OwnCase};
@@ -36,7 +35,7 @@ pub trait HubCases: Send + Sync {
     fn deletion_permit(&self) -> Option<DeletionPermit>;
 
     /// Fails if the hub can take no further case of this caller.
-    fn check_room(&self, caller: &str, release: Release) -> Result<(), ApiError>;
+    fn check_room(&self, caller: &str) -> Result<(), ApiError>;
 
     /// Of the files of each of the hub's cases that this node has made, with who asked for it.
     fn bytes_made_here(&self) -> Vec<(String, u64)>;

@@ -5,16 +5,14 @@ use std::collections::BTreeMap;
 
 use access::{Caller, Right};
 use api::footage::Job;
-use axum::routing::MethodRouter;
 use serde::Deserialize;
 use serde_json::Value;
-use utoipa::openapi::path::{HttpMethod, Operation, PathItem, Paths};
+use utoipa::openapi::path::PathItem;
 use utoipa_axum::router::UtoipaMethodRouter;
 use wire::{SiteId, UnixMicros};
 
 const RIGHTS: [Right; 6] =
     [Right::View, Right::Export, Right::PostEvents, Right::Operate, Right::Administer, Right::Audit];
-const UNLISTED: &str = "x-unlisted";
 
 /// Where the caller needs the right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,18 +45,6 @@ pub fn needs<S>(right: Right, reach: Reach, mut routes: UtoipaMethodRouter<S>) -
         }
     }
     routes
-}
-
-/// A route of an earlier release, which the description leaves out.
-pub fn unlisted_get<S>(path: &str, handler: MethodRouter<S>) -> UtoipaMethodRouter<S> {
-    let (mut operation, mut paths) = (Operation::new(), Paths::new());
-    operation.extensions.get_or_insert_default().insert(UNLISTED.to_owned(), true.into());
-    paths.add_path_operation(path, vec![HttpMethod::Get], operation);
-    (Vec::new(), paths, handler)
-}
-
-pub(crate) fn is_listed(item: &Value) -> bool {
-    item["get"].get(UNLISTED).is_none()
 }
 
 /// By method and route.
@@ -118,12 +104,13 @@ mod tests {
 
     #[test]
     fn a_route_has_the_right_that_it_declares_or_is_for_administrators() {
-        let (_, paths, _) =
-            needs(Right::Export, Reach::AnySite, unlisted_get::<()>("/old", MethodRouter::new()));
+        #[utoipa::path(get, path = "/thing")]
+        async fn get_thing() {}
+        let (_, paths, _) = needs::<()>(Right::Export, Reach::AnySite, utoipa_axum::routes!(get_thing));
         let mut rights = RouteRights::default();
-        rights.add_declared("get", "/api/v1/old", &serde_json::json!(paths)["/old"]["get"]);
-        assert_eq!(rights.of("GET", "/api/v1/old"), (Right::Export, Reach::AnySite));
-        assert_eq!(rights.of("POST", "/api/v1/old"), (Right::Administer, Reach::AllSites));
+        rights.add_declared("get", "/api/v1/thing", &serde_json::json!(paths)["/thing"]["get"]);
+        assert_eq!(rights.of("GET", "/api/v1/thing"), (Right::Export, Reach::AnySite));
+        assert_eq!(rights.of("POST", "/api/v1/thing"), (Right::Administer, Reach::AllSites));
         assert_eq!(rights.of("GET", "/api/v1/sites/{site}/new"), (Right::Administer, Reach::Site));
     }
 }

@@ -1,41 +1,30 @@
 //! Limits how much work runs at once, and how much waits for its turn.
 
-use service::compat::Release;
 use wire::shares::{Queue, Refusal, Turn, current_caller};
 
-use crate::http::error::{ApiError, ErrorKind};
+use crate::http::error::ApiError;
 
 /// Work counts towards the share of the [current caller](current_caller). Clones share the limits.
 #[derive(Clone)]
 pub struct WorkQueue {
     queue: Queue,
-    release: Release,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum WorkError {
     #[error("{0}; try again in a moment")]
     QueueFull(Refusal),
-    /// The same as releases up to 0.3.0 answered it: with status 503, whoever has filled the queue.
-    #[error("{0}; try again in a moment")]
-    Busy(Refusal),
     #[error("the request's thread panicked, or the daemon is stopping")]
     Aborted,
 }
 
 impl WorkQueue {
     pub fn new(what: &'static str, running_max: usize, waiting_max: usize) -> Self {
-        Self { queue: Queue::new(what, running_max, waiting_max), release: Release::default() }
-    }
-
-    /// Refuses with the status of that release. Callers have their shares all the same.
-    pub(crate) fn like(self, release: Release) -> Self {
-        Self { release, ..self }
+        Self { queue: Queue::new(what, running_max, waiting_max) }
     }
 
     pub(crate) async fn turn(&self) -> Result<Turn, WorkError> {
-        let refuse = if self.release.is_before_0_4() { WorkError::Busy } else { WorkError::QueueFull };
-        self.queue.turn(&current_caller()).await.map_err(refuse)
+        self.queue.turn(&current_caller()).await.map_err(WorkError::QueueFull)
     }
 
     /// Runs `work` on a blocking thread. It keeps its turn until it ends, even if the client has disconnected.
@@ -56,7 +45,6 @@ impl From<WorkError> for ApiError {
     fn from(error: WorkError) -> Self {
         match error {
             WorkError::QueueFull(refusal) => refusal.into(),
-            WorkError::Busy(_) => Self::new(ErrorKind::Busy, error.to_string()),
             WorkError::Aborted => Self::internal(error),
         }
     }
@@ -65,6 +53,7 @@ impl From<WorkError> for ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::http::error::ErrorKind;
 
     #[tokio::test]
     async fn abandoned_work_keeps_its_turn_and_the_queue_is_bounded() {
@@ -82,13 +71,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_caller_who_fills_its_share_gets_the_status_of_the_release() {
-        for (release, kind) in
-            [(Release::Present, ErrorKind::TooManyRequests), (Release::Third, ErrorKind::Busy)]
-        {
-            let queue = WorkQueue::new("tests", 10, 0).like(release);
-            let _turns = futures::future::try_join_all((0..9).map(|_| queue.turn())).await.unwrap();
-            assert_eq!(ApiError::from(queue.turn().await.unwrap_err()).kind(), kind);
-        }
+    async fn a_caller_who_fills_its_share_has_made_too_many_requests() {
+        let queue = WorkQueue::new("tests", 10, 0);
+        let _turns = futures::future::try_join_all((0..9).map(|_| queue.turn())).await.unwrap();
+        assert_eq!(ApiError::from(queue.turn().await.unwrap_err()).kind(), ErrorKind::TooManyRequests);
     }
 }

@@ -48,7 +48,7 @@ pub(crate) struct Options {
 /// `holdfast verify` checks the file. `X-Holdfast-From` and `X-Holdfast-To` say what is in it, `X-Holdfast-Gaps` how many parts
 /// are missing. If it ends early, `X-Holdfast-Stopped-At` says where to go on and `X-Holdfast-Stopped-Why` the reason.
 /// `X-Holdfast-Incomplete` is there if a part was left out because its hub node is down. `X-Holdfast-Recorder` confirms the
-/// choice of a recorder; earlier releases ignore that parameter.
+/// choice of a recorder.
 #[utoipa::path(
     get,
     path = "/sites/{site}/cameras/{camera}/export.mp4",

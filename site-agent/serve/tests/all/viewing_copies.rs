@@ -5,7 +5,6 @@ use std::time::Duration;
 use api::footage::{CreatedCaseLink, CreatedExport, Job, JobState};
 use media::proof::{Verdict, verdict_line};
 use serde_json::{Value, json};
-use service::compat::Release;
 
 use crate::clip::{SendOptions, h265, run};
 use crate::scene::{A, Scene, Server, at};
@@ -83,21 +82,4 @@ async fn a_viewing_copy_has_the_times_and_sound_of_its_original_and_is_no_eviden
     assert_eq!((zip.len(), zip.by_name(&copy.name).unwrap().size()), (4, copy.bytes));
     let case = server.get(&format!("/api/v1/exports/{}", case.id)).await.json();
     assert_eq!(case["links"][0]["uses"], 1, "playing is no use");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn like_release_0_3_0_a_zip_has_only_videos_that_verify_and_are_named_in_utc() {
-    let scene = Scene::empty().await;
-    let mut a = scene.open(A, 0.0).await;
-    scene.record(A, &mut a, h265(), 0.0).await;
-    let server = scene.serve_with(|routes| routes.release = Release::Third).await;
-    let case = export(&server, json!({ "number": "7", "reason": "theft" })).await;
-    assert_eq!(case.viewing_copies().count(), 1, "the page behind a link plays it");
-    let zip = server.get(&format!("/api/v1/exports/{}/files/all.zip", case.id)).await.body;
-    let mut zip = zip::ZipArchive::new(std::io::Cursor::new(zip)).unwrap();
-    let video = "shop-7_till-1_main_2023-11-14T22-13-20-000000Z.mp4";
-    assert_eq!(Vec::from_iter(zip.file_names().map(Result::unwrap)), ["report.html", video, "verify.html"]);
-    let mut file = Vec::new();
-    std::io::copy(&mut zip.by_name(video).unwrap(), &mut file).unwrap();
-    assert!(verify_export(file.as_slice()).ok);
 }

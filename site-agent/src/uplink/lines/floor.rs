@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use crate::config::defaults::HEARTBEAT_INTERVAL;
 use crate::heartbeats::KEEP_ALIVE;
 
 const MONTH: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -20,7 +21,6 @@ const FRAGMENT_BYTES: f64 = 80.0;
 pub(super) struct IdleTraffic {
     pub(super) streams: usize,
     pub(super) nodes: usize,
-    pub(super) heartbeat_interval: Duration,
     pub(super) segment: Duration,
     pub(super) fragment: Duration,
 }
@@ -33,7 +33,7 @@ impl IdleTraffic {
         let heartbeats = self.nodes as f64 * (HEARTBEAT_BYTES + streams * STREAM_BYTES);
         let mut bytes = heartbeats * times(KEEP_ALIVE);
         if is_first_line {
-            bytes += heartbeats * times(self.heartbeat_interval);
+            bytes += heartbeats * times(HEARTBEAT_INTERVAL);
             bytes += streams * (ENTRY_BYTES * times(self.segment) + FRAGMENT_BYTES * times(self.fragment));
         }
         bytes as u64

@@ -91,7 +91,6 @@ impl<'a> LineWatch<'a> {
         let idle = IdleTraffic {
             streams: config.cameras.iter().map(|camera| camera.streams.len()).sum(),
             nodes: heartbeats.voter_count(),
-            heartbeat_interval: heartbeats.interval,
             segment: config.archive.segment,
             fragment: config.archive.fragment,
         };

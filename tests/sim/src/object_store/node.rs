@@ -99,7 +99,7 @@ impl Parts {
         let (Installed { config, identity }, workers) = (installed, Workers::default());
         let (me, nodes) = (config.control.node, port.network.sockets.len());
         let clock = NodeClock::load(&config.vault.dir);
-        let vault = Vault::open(&config.vault.dir, config.vault.journal_file_bytes)?;
+        let vault = Vault::open(&config.vault.dir, cluster::config::defaults::JOURNAL_FILE_BYTES)?;
         let options = LogOptions { me, dir: config.control.dir.clone(), timing: RAFT };
         let log = ControlLog::open(options, Arc::new(port.clone())).await?;
         let relay = Relay::over(&log, me, Box::new(port));

@@ -74,12 +74,13 @@ impl<N: Network> Rig<N> {
 
     /// Runs `holdfast pair` at the first node, once that knows both sites. `options` may be empty.
     pub fn pair(&self, pair: Pair, options: &str) -> anyhow::Result<Value> {
-        let command = format!("pair {} {} {options}", self.sites[pair.site].id, self.sites[pair.partner].id);
+        let command =
+            format!("pair add {} {} {options}", self.sites[pair.site].id, self.sites[pair.partner].id);
         eventually("the hub pairs the sites", PAIRED, || self.hubs[0].holdfast(command.trim_end()))
     }
 
     pub fn unpair(&self, pair: Pair) -> anyhow::Result<Value> {
-        self.hubs[0].holdfast(&format!("unpair {}", self.sites[pair.site].id))
+        self.hubs[0].holdfast(&format!("pair remove {}", self.sites[pair.site].id))
     }
 
     /// Waits until the partner says that it records exactly this many of the site's cameras.

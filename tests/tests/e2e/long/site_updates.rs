@@ -46,7 +46,7 @@ fn three_sites_are_updated_in_two_waves_with_no_frame_missing() -> anyhow::Resul
                 |why: &serde_json::Value| why["protection"][format!("{}/till", shop.id)] == "Protected";
             fleet.eventually(&format!("holdfast why {} --json", shop.id), PATIENCE, is_protected)?;
         }
-        fleet.eventually("holdfast pairs shop-3 --json", PATIENCE, |pairs| pairs["ok"] == true)?;
+        fleet.eventually("holdfast pair list shop-3 --json", PATIENCE, |pairs| pairs["ok"] == true)?;
         let (built, later) = (&vendor.version, &vendor.later(1));
         let package = vendor.package(later, ":")?;
 

@@ -359,7 +359,7 @@ fn the_fleet_turns_it_on_after_a_trial_but_not_off_and_cases_are_encrypted_too()
             );
             Ok(())
         })?;
-        hub.holdfast("hold shop-1 --from -1h --to now --until +1d --reason theft")?;
+        hub.holdfast("hold add shop-1 --from -1h --to now --until +1d --reason theft")?;
         has_problem(hub, "plain_footage", "from before encryption began")?;
 
         let revision = shop.get("/status")?["settings"]["revision"].take();

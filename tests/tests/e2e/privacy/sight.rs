@@ -36,7 +36,7 @@ const LIVE: &str = "watchLive getMulticastFile";
 const APART: &str = "watchCameras signOut";
 /// Their answers are searched all the same. Those that are for administrators must refuse, and need no entry.
 const WITHOUT_FOOTAGE: &str = "getAbout getAuthority getAuthorityFile downloadAuthorityFile listCameras followChanges \
-    getControlLog getBars listDeletions listDisks listDrills startDrill getDrill stopDrill deleteExport withdrawCaseLink \
+    getControlLog getBars listDeletions listDisks listDrills startDrill getDrill getDrillPicture stopDrill deleteExport withdrawCaseLink \
     listFetches cancelFetch getFetch listFleetRevisions getFleetStatus listGaps listHolds join openCaseLink unlockCaseLink \
     downloadFromCaseLink saveStillFromCaseLink playFromCaseLink listNodes getDrain finishOpenid startOpenid listPairs \
     planNodeFailures listProblems getReport getReportCsv listRetention getRtspServer getScrub startScrub getSession \

@@ -36,6 +36,7 @@ const NOT_JSON: &[&str] = &[
 /// Operations that the stage has no answer for, and what it lacks.
 const NOT_STAGED: &[(&str, &str)] = &[
     ("/ca.pem", "a reader for it; `/ca` has the same text"),
+    ("/drills/{id}/{picture}", "a reader for it; it is drawn from the answer of `/drills/{id}`"),
     ("/links/{secret}", "a case with a link"),
     ("/links/{secret}/files/{name}", "a case with a link"),
     ("/links/{secret}/videos/{name}", "a case with a link"),
@@ -115,7 +116,7 @@ const RULES: &[Rule] = &[
     rule("/ca", Unchanged),
     rule("/camera-networks/{site}", Unchanged),
     rule("/cameras", Changed).live(),
-    rule("/control", Changed).without(&["node", "own_term", "mine", "has", "silent_for", "applied", "last"]),
+    rule("/control", Changed).without(&["node", "own_term", "has", "silent_for", "applied", "last"]),
     rule("/control/export", Changed).without(&[".node"]),
     rule("/coverage", Changed).with("cameras={cameras}&{past}"),
     rule("/deletions", Unchanged),

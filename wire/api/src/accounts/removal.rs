@@ -9,19 +9,14 @@ use wire::UnixMicros;
 pub struct RemovedUser {
     #[schema(value_type = String)]
     pub user: UserName,
-    // Release 4acab18f doesn't say, and ignores `all`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Made, required = true)]
-    pub made: Option<Made>,
+    pub made: Made,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct RemovedToken {
     #[schema(value_type = String)]
     pub name: UserName,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Made, required = true)]
-    pub made: Option<Made>,
+    pub made: Made,
 }
 
 /// The ways in that an account or a token has made, also through its tokens, and that worked until its removal.

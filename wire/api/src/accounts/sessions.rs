@@ -37,6 +37,9 @@ pub struct SignInOptions {
     /// The server's clock: Unix time in microseconds.
     #[schema(value_type = i64)]
     pub now_us: UnixMicros,
+    /// The version of the daemon that answers.
+    #[serde(default)]
+    pub version: String,
 }
 
 /// The sender of the request.

@@ -46,7 +46,7 @@ pub struct CreatedToken {
     pub token: String,
     #[schema(value_type = i64)]
     pub expires_us: UnixMicros,
-    /// As requested. A hub of an earlier release ignores the request, and leaves this out.
+    /// As requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub posts_events: Option<Scope>,
 }

@@ -14,9 +14,7 @@ pub struct UserView {
     #[schema(value_type = String)]
     pub user: UserName,
     pub grants: Vec<Grant>,
-    // Release 1928378e doesn't say.
-    #[schema(value_type = bool, required = true)]
-    pub has_password: Option<bool>,
+    pub has_password: bool,
     /// Who enters it through an OpenID provider.
     pub identity: Option<ProviderIdentity>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

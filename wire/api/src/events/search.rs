@@ -40,7 +40,7 @@ pub struct EventPage {
     pub next: Option<String>,
     /// Where there may be further events that can't be seen now, for example `shop-1: on hub-1, which is down`.
     pub elsewhere: Vec<String>,
-    /// The events are cut into visits, as was asked. A daemon of release 0.4.0 ignores that wish.
+    /// The events are cut into visits, as was asked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     pub visits: bool,

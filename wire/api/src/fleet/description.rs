@@ -16,7 +16,7 @@ pub const CAMERAS_MAX: usize = wire::limits::CAMERAS_OF_FLEET.max;
 #[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct ExportFleet {
-    /// Include the sites' `camera_networks`, which `holdfast` of release 0.3.0 can't read.
+    /// Include the sites' `camera_networks`.
     pub camera_networks: Option<bool>,
 }
 

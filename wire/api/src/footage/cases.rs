@@ -39,7 +39,7 @@ pub struct NewCaseLink {
     /// When it ends: within 90 days.
     #[schema(value_type = i64)]
     pub until_us: UnixMicros,
-    /// The link then opens only with a password, which the daemon draws. One of release 0.4.0 ignores this, and answers without one.
+    /// The link then opens only with a password, which the daemon draws.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     pub with_password: bool,

@@ -13,7 +13,7 @@ use ureq::unversioned::transport::{
     Buffers, ConnectionDetails, Connector, LazyBuffers, NextTimeout, RustlsConnector, Transport,
 };
 use ureq::{Agent, Error};
-use wire::discover::{ADDRESSES_MAX, DnsConfig};
+use wire::discover::{ADDRESSES_MAX, look_up_host};
 use wire::race::{NEXT_ADDRESS_DELAY, race};
 use wire::transport::{Detour, Egress};
 
@@ -42,7 +42,7 @@ impl Way {
             let ways = match detour {
                 Some(detour) => vec![Self::Proxied(detour)],
                 None => {
-                    let found = DnsConfig::System.look_up_host(host, port).await;
+                    let found = look_up_host(host, port).await;
                     found.map_err(|why| anyhow!(why))?.into_iter().map(Self::Direct).collect()
                 }
             };

@@ -86,13 +86,7 @@ impl FromStr for Network {
 }
 
 impl HttpSection {
-    /// `plain_is_allowed`: other machines may connect without HTTPS.
-    pub fn check(
-        self,
-        default_listen: &str,
-        plain_is_allowed: bool,
-        check: &mut Validator,
-    ) -> Option<HttpConfig> {
+    pub fn check(self, default_listen: &str, check: &mut Validator) -> Option<HttpConfig> {
         let tls = match (self.certificate, self.key) {
             (None, None) => None,
             (Some(certificate), Some(key)) => Some(TlsFiles {
@@ -116,13 +110,7 @@ impl HttpSection {
             let message = format!(
                 "{listen} can be reached from other machines, which needs HTTPS: set http.certificate and http.key (`holdfast init` has made https.pem and https-key.pem), or use 127.0.0.1 behind a proxy"
             );
-            let warning = format!(
-                "{listen} can be reached from other machines without HTTPS, so tokens, passwords and footage can be read on the way: set http.certificate and http.key"
-            );
-            match plain_is_allowed {
-                true => check.warn("http.listen", warning),
-                false => check.problem("http.listen", message),
-            }
+            check.problem("http.listen", message);
         }
         let proxies = self.trusted_proxies.unwrap_or_default().into_iter().enumerate();
         let proxies = proxies.filter_map(|(at, proxy)| {

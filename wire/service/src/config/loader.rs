@@ -1,8 +1,8 @@
 //! Reads a TOML file and environment variables into a schema, and collects all problems.
 //!
-//! Unknown keys are problems, because a misspelt setting would have no effect. If a value has the wrong
-//! type, it is removed and loading continues, so that all problems are found in one run. Therefore all keys
-//! of a schema should be optional.
+//! Unknown keys are problems, because a misspelt setting would have no effect. An unknown section that sets nothing is none,
+//! unless its name looks misspelt. If a value has the wrong type, it is removed and loading continues, so that all problems
+//! are found in one run. Therefore all keys of a schema should be optional.
 //!
 //! Environment variables override the file: `HOLDFAST__ARCHIVE__SEGMENT_S=5` sets `archive.segment_s`, and
 //! `HOLDFAST__CAMERA__0__NAME` the first camera's name. They can change elements of lists in the file, but
@@ -13,7 +13,6 @@ use std::path::Path;
 
 use config::{Config, ConfigError, Environment, File, FileFormat, Value, ValueKind};
 use input::file;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::check::{PROBLEMS_MAX, Validator};
@@ -43,31 +42,11 @@ pub fn environment() -> impl Iterator<Item = (String, String)> {
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
 }
 
-/// A schema with the keys that only earlier releases wrote, read from the same file.
-pub struct WithOldKeys<T, Old> {
-    pub present: T,
-    pub old: Old,
-    /// Whether any of them is set.
-    pub has_old_keys: bool,
-}
-
-#[derive(Deserialize)]
-struct NoKeys {}
-
 /// Reads `file`, then `env`.
 pub fn load<T: DeserializeOwned>(
     file: &Path,
     env: impl Iterator<Item = (String, String)>,
 ) -> LoadedConfig<T> {
-    let LoadedConfig { value, problems, source } = load_with_old_keys::<T, NoKeys>(file, env);
-    LoadedConfig { value: value.map(|value| value.present), problems, source }
-}
-
-/// Like [`load`], but keys of `Old` are accepted too. They are never suggested.
-pub fn load_with_old_keys<T: DeserializeOwned, Old: DeserializeOwned>(
-    file: &Path,
-    env: impl Iterator<Item = (String, String)>,
-) -> LoadedConfig<WithOldKeys<T, Old>> {
     let mut source = ValueOrigins { file: file.to_owned(), variables: Vec::new() };
     let tree = match read(file) {
         Ok(tree) => tree,
@@ -79,7 +58,7 @@ pub fn load_with_old_keys<T: DeserializeOwned, Old: DeserializeOwned>(
     let mut problems = Vec::new();
     let mut values = HashMap::new();
     for (name, value) in env.filter(|(name, _)| name.starts_with(PREFIX)) {
-        match path_of::<T, Old>(&name, &tree.cache) {
+        match path_of::<T>(&name, &tree.cache) {
             Ok(path) => {
                 values.insert(path.clone(), value);
                 source.variables.push((path, name));
@@ -94,7 +73,7 @@ pub fn load_with_old_keys<T: DeserializeOwned, Old: DeserializeOwned>(
         .add_source(Environment::default().source(Some(values)))
         .build();
     let value = match overlaid {
-        Ok(overlaid) => settle_both(overlaid.cache, &source, &mut problems),
+        Ok(overlaid) => settle(overlaid.cache, &source, &mut problems),
         Err(error) => {
             problems.push(source.problem("", error.to_string()));
             None
@@ -140,7 +119,7 @@ fn lookalike(line: &str) -> Option<&'static str> {
 
 /// The position and reason of a TOML error. The text of the line is omitted, since it may contain a
 /// password.
-fn syntax(error: &str) -> String {
+pub fn syntax(error: &str) -> String {
     let mut lines = error.lines();
     let place = lines.next().unwrap_or_default();
     let place = place.strip_prefix("TOML parse error at ").unwrap_or(place);
@@ -158,7 +137,7 @@ fn syntax(error: &str) -> String {
 }
 
 /// The key that an environment variable sets.
-fn path_of<T: DeserializeOwned, Old: DeserializeOwned>(name: &str, tree: &Value) -> Result<String, String> {
+fn path_of<T: DeserializeOwned>(name: &str, tree: &Value) -> Result<String, String> {
     let mut steps = Vec::new();
     for part in name[PREFIX.len()..].to_lowercase().split("__") {
         let known = part.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_' || b == b'-');
@@ -180,7 +159,7 @@ fn path_of<T: DeserializeOwned, Old: DeserializeOwned>(name: &str, tree: &Value)
         }
     }
     // Rejected here, because an unknown key would replace values from the file.
-    if matches!(steps.last(), Some(KeyComponent::Key(_))) && !is_key::<T>(&steps) && !is_key::<Old>(&steps) {
+    if matches!(steps.last(), Some(KeyComponent::Key(_))) && !is_key::<T>(&steps) {
         return Err(unknown::<T>(&steps));
     }
     Ok(keys::format(&steps))
@@ -216,45 +195,37 @@ fn take_out(tree: &mut Value, steps: &[KeyComponent]) -> bool {
     }
 }
 
-fn settle_both<T: DeserializeOwned, Old: DeserializeOwned>(
+/// Deserializes `tree`, and records the keys that no field has read as problems. Invalid values are recorded too and removed,
+/// then it starts again.
+fn settle<T: DeserializeOwned>(
     mut tree: Value,
     source: &ValueOrigins,
     problems: &mut Vec<ConfigProblem>,
-) -> Option<WithOldKeys<T, Old>> {
-    let (present, mut unread) = settle::<T>(&mut tree, source, problems);
-    let count = unread.len();
-    unread.retain(|path| !is_key::<Old>(path));
-    problems.extend(
-        unread.iter().take(PROBLEMS_MAX).map(|path| source.problem(&keys::format(path), unknown::<T>(path))),
-    );
-    let present = present?;
-    let old = settle::<Old>(&mut tree, source, problems).0?;
-    Some(WithOldKeys { present, old, has_old_keys: unread.len() < count })
-}
-
-/// Deserializes `tree`, and returns the keys that no field has read. Invalid values are recorded as problems and
-/// removed, then it starts again.
-fn settle<T: DeserializeOwned>(
-    tree: &mut Value,
-    source: &ValueOrigins,
-    problems: &mut Vec<ConfigProblem>,
-) -> (Option<T>, Vec<Vec<KeyComponent>>) {
+) -> Option<T> {
     loop {
         let mut unread = Vec::new();
         let read = serde_ignored::deserialize(tree.clone(), |path| unread.push(keys::from_ignored(&path)));
-        let gone_on = match &read {
-            Ok(_) => false,
-            Err(error) => {
-                let (path, message) = explain(error, tree);
-                problems.push(source.problem(&path, message));
-                // Each attempt copies the whole tree.
-                problems.len() < PROBLEMS_MAX && take_out(tree, &keys::parse(&path))
+        if let Err(error) = &read {
+            let (path, message) = explain(error, &tree);
+            problems.push(source.problem(&path, message));
+            // Each attempt copies the whole tree.
+            if problems.len() < PROBLEMS_MAX && take_out(&mut tree, &keys::parse(&path)) {
+                continue;
             }
-        };
-        if !gone_on {
-            return (read.ok(), unread);
         }
+        let mistakes = unread.iter().filter(|path| !sets_nothing::<T>(&tree, path)).take(PROBLEMS_MAX);
+        problems.extend(mistakes.map(|path| source.problem(&keys::format(path), unknown::<T>(path))));
+        return read.ok();
     }
+}
+
+/// Whether the unknown key at `path` is an empty section that is like no known one. The likeness matters because some sections,
+/// such as `[rtsp]`, switch something on by their header alone.
+fn sets_nothing<T: DeserializeOwned>(tree: &Value, path: &[KeyComponent]) -> bool {
+    let [parent @ .., KeyComponent::Key(key)] = path else { return false };
+    let value = find(tree, path).map(|value| &value.kind);
+    matches!(value, Some(ValueKind::Table(table)) if table.is_empty())
+        && keys::closest(key, keys::known::<T>(parent).iter().copied()).is_none()
 }
 
 fn unknown<T: DeserializeOwned>(path: &[KeyComponent]) -> String {

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 use super::egress::Egress;
 use crate::clock;
-use crate::discover::{ADDRESSES_MAX, DnsConfig, HubAddress};
+use crate::discover::{ADDRESSES_MAX, HubAddress, look_up_host};
 use crate::race::{NEXT_ADDRESS_DELAY, race};
 use budget::LoginBudget;
 use turns::Turns;
@@ -156,7 +156,7 @@ impl Detour {
         if let Ok(ip) = url.host.parse() {
             return Ok(vec![SocketAddr::new(ip, url.port)]);
         }
-        let found = DnsConfig::System.look_up_host(&url.host, url.port).await;
+        let found = look_up_host(&url.host, url.port).await;
         found.map_err(|why| self.error(format!("its name isn't found ({why})")))
     }
 

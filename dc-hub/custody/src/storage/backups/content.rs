@@ -11,7 +11,6 @@ use cluster::config::HubConfig;
 use cluster::issuers::Issuer;
 use control_log::LogBackup;
 use serde::{Deserialize, Serialize};
-use service::config::check::EnumSetting;
 use store::Keyring;
 use wire::seal::{OpeningKey, SealingKey};
 
@@ -37,8 +36,6 @@ pub struct Backup {
 #[serde(default)]
 pub struct NodeFiles {
     pub name: String,
-    /// `compatibility.release`, which the vault remembers.
-    pub release: String,
     pub issuer: Option<IssuerFiles>,
     /// In base 64, by the key of the configuration that names the file. The store's credentials aren't among them.
     files: BTreeMap<String, String>,
@@ -78,10 +75,7 @@ impl NodeFiles {
             certificate: authority.certificate_pem().to_owned(),
             key: authority.key_pem(),
         });
-        (
-            Self { name: config.hub.name.clone(), release: config.release.name().to_owned(), issuer, files },
-            left_out,
-        )
+        (Self { name: config.hub.name.clone(), issuer, files }, left_out)
     }
 
     pub fn file(&self, key: &str) -> Option<Vec<u8>> {

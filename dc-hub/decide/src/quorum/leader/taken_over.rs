@@ -147,9 +147,7 @@ impl SiteView<'_> {
         }
         let (settings, stable_for) = (&self.watch.settings, self.now.since(self.watched.stage_since));
         let by_policy = match self.site.spec.failback {
-            FailbackPolicy::Automatic { stable_min } => {
-                stable_for >= stable_min && self.now.since(self.watched.standby_since) >= settings.active_min
-            }
+            FailbackPolicy::Automatic { stable_min } => stable_for >= stable_min,
             FailbackPolicy::Manual | FailbackPolicy::Never => false,
         };
         let is_updated = self.site.is_away_for_update() && stable_for >= settings.stable_after_update;

@@ -61,18 +61,6 @@ fn a_site_fails_back_while_all_cameras_pause_but_not_while_its_standby_records_t
 }
 
 #[test]
-fn a_standby_keeps_authority_for_the_least_time_that_is_set() {
-    let settings = crate::quorum::QuorumSettings { active_min: secs(900), ..Default::default() };
-    let mut world = World::with_settings(Log::fleet(1), 1, &settings);
-    world.places.get_mut(&1).unwrap().alive = false;
-    world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
-    world.advance(secs(100));
-    world.places.get_mut(&1).unwrap().restart();
-    let took = world.until(secs(1_000), |world| world.stage(1) == AuthorityStage::Home);
-    assert!((secs(799)..secs(815)).contains(&took), "{took:?}");
-}
-
-#[test]
 fn a_new_leader_goes_on_with_a_failback_that_has_begun() {
     let mut world = away(2);
     world.places.get_mut(&1).unwrap().restart();

@@ -26,8 +26,6 @@
     if (!days) return;
     const body = { recipient, with_password, until_us: Math.round(clock.nowUs()) + days * DAY };
     const answer = await ok(api.POST('/exports/{id}/links', { params: { path: { id: job.id } }, body }));
-    // Its address is then shown to nobody.
-    if (with_password && !answer.password) throw new Error(t.exports.links.noPassword);
     made = answer;
     oncreated();
   }

@@ -143,7 +143,6 @@ export const exporting = {
     days: 'Days',
     withPassword: 'With a password',
     password: 'Tell the recipient this password in another way than you send the link:',
-    noPassword: 'This server is too old to make a link with a password.',
     endsAt: (time: string) => `It ends on ${time}.`,
     reach: 'Whoever has it and can reach this address gets the footage.',
     madeBy: (link: number, who: string, time: string) => `Link ${link}, made by ${who} on ${time}`,

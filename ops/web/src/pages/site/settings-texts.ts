@@ -9,7 +9,6 @@ export const settings = {
   setting: 'Setting',
   value: 'Value',
   source: 'Set by',
-  /** A node of 0.5.0 doesn't say where a setting is from. */
   setBy(setting: Schemas['AppliedSetting'] | undefined, isOwn: boolean) {
     if (setting?.source === 'site_file') return 'Its own file';
     if (isOwn) return 'This site’s settings';

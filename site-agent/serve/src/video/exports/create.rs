@@ -111,13 +111,10 @@ async fn create(
     }
     let _turn = shared.exports.admissions.turn(caller.name()).await?;
     if !new.dry_run {
-        shared
-            .exports
-            .check_room(caller.name(), shared.release)
-            .map_err(|refusal| ApiError::no_room(&refusal))?;
+        shared.exports.check_room(caller.name()).map_err(|refusal| ApiError::no_room(&refusal))?;
     }
     if let Some(hub) = shared.cases.as_ref().filter(|_| job.case.is_some()) {
-        hub.check_room(caller.name(), shared.release)?;
+        hub.check_room(caller.name())?;
     }
     if let Some(until_us) = new.hold_until_us {
         let placed = place_hold(&shared, &caller, &job, until_us, new.dry_run).await?;

@@ -169,10 +169,7 @@ async fn bundle(shared: &ApiState, caller: &Caller, job: &Job) -> Result<Respons
     let slot = shared.downloads.take(caller, stream::SLOT_TIMEOUT).await?;
     let report = job.report.iter().map(|report| (REPORT_FILE, report.bytes));
     let mut members = Vec::new();
-    // Scripts of earlier releases verify every video in the ZIP, which a viewing copy fails.
-    let is_original = |video: &Pictures<'_>| job.files.iter().any(|file| file.name == video.name);
-    let videos = pictures(job).filter(|video| !shared.release.is_before_0_4() || is_original(video));
-    let stored: Vec<_> = report.chain(videos.map(|video| (video.name, video.bytes))).collect();
+    let stored: Vec<_> = report.chain(pictures(job).map(|video| (video.name, video.bytes))).collect();
     for (name, bytes) in stored {
         let content = open(shared, job, name, 0..bytes).await?;
         members.push(Member { name: name.to_owned(), bytes, content });

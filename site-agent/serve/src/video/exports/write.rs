@@ -12,7 +12,6 @@ use archive::footage_files::ExportFile;
 use media::proof::DeclaredCase;
 use media::seekable::SeekableWriter;
 use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, Selection};
-use service::compat::Release;
 use wire::shares::SharedLimit;
 use wire::{StreamId, UnixMicros};
 
@@ -84,9 +83,8 @@ impl ApiState {
             Err(ExportError::Nothing) => return Ok(None),
             plan => plan?,
         };
-        // All that the recipient of a case reads is in one time zone. Scripts of earlier releases expect UTC.
-        let is_local = job.case.is_some() && !self.release.is_before_0_4();
-        let began = LocalTimes::of(job).in_file_name(plan.from).filter(|_| is_local);
+        // All that the recipient of a case reads is in one time zone.
+        let began = LocalTimes::of(job).in_file_name(plan.from).filter(|_| job.case.is_some());
         let name = began.map_or_else(|| plan.file_name(), |began| plan.file_name_with(&began));
         // Two clips may begin at the same keyframe.
         let name = clip.map(|index| format!("{:02}_{name}", index + 1)).unwrap_or(name);
@@ -177,7 +175,7 @@ impl ApiState {
         let free = self.served.archive.disk_status().first().and_then(|disk| disk.free_bytes);
         let mut kept = self.exports.bytes();
         kept.extend(self.cases.iter().flat_map(|hub| hub.bytes_made_here()));
-        let detail = match check_room(&job.by, bytes, &kept, free, self.release) {
+        let detail = match check_room(&job.by, bytes, &kept, free) {
             Ok(()) => return Ok(()),
             Err(why) => format!(
                 "there is no room for this export, since {why}: delete earlier ones, or export less at once"
@@ -188,21 +186,13 @@ impl ApiState {
 }
 
 /// On a small disk, callers share what it has room for.
-fn check_room(
-    caller: &str,
-    bytes: u64,
-    kept: &[(String, u64)],
-    free: Option<u64>,
-    release: Release,
-) -> Result<(), String> {
+fn check_room(caller: &str, bytes: u64, kept: &[(String, u64)], free: Option<u64>) -> Result<(), String> {
     let Some(spare) = free.unwrap_or(u64::MAX).checked_sub(FREE_BYTES_MIN) else {
         return Err(format!("the disk has less than {} free", human::bytes(FREE_BYTES_MIN)));
     };
     let room = spare.saturating_add(bytes + kept.iter().map(|(_, bytes)| bytes).sum::<u64>()).min(BYTES_MAX);
     let used = kept.iter().map(|(by, bytes)| (by, *bytes));
-    release.limit(SharedLimit::new("bytes", room)).admit(caller, bytes, used).map_err(|refusal| match refusal
-        .is_own()
-    {
+    SharedLimit::new("bytes", room).admit(caller, bytes, used).map_err(|refusal| match refusal.is_own() {
         true => format!("{caller} has used up one caller's share of the {} for exports", human::bytes(room)),
         false => format!("the {} for exports are used up", human::bytes(room)),
     })
@@ -217,12 +207,11 @@ mod tests {
         const GB: u64 = 1_000_000_000;
         for (room, free) in [(50 * GB, None), (50 * GB, Some(900 * GB)), (10 * GB, Some(3 * GB))] {
             let kept = [("vera".to_owned(), room / 10 * 9 - 1)];
-            assert_eq!(check_room("vera", 1, &kept, free, Release::Present), Ok(()));
-            let refusal = check_room("vera", GB / 2, &kept, free, Release::Present).unwrap_err();
+            assert_eq!(check_room("vera", 1, &kept, free), Ok(()));
+            let refusal = check_room("vera", GB / 2, &kept, free).unwrap_err();
             assert!(refusal.contains("vera has used up"));
-            assert_eq!(check_room("vera", GB / 2, &kept, free, Release::Third), Ok(()));
-            assert_eq!(check_room("otto", GB / 2, &kept, free, Release::Present), Ok(()));
+            assert_eq!(check_room("otto", GB / 2, &kept, free), Ok(()));
         }
-        assert!(check_room("otto", 1, &[], Some(GB), Release::Third).is_err());
+        assert!(check_room("otto", 1, &[], Some(GB)).is_err());
     }
 }
