@@ -46,11 +46,6 @@ impl RemovalArgs {
             };
             text.extend(named.iter().map(|one| format!("  {}\n", clean(one))));
         }
-        if made.may_lack_links {
-            eprintln!(
-                "{name} may have made further links, which this node doesn't know yet: see `holdfast case list`."
-            );
-        }
         Ok((answer, text))
     }
 }

@@ -34,7 +34,6 @@ pub use context::link_address::{LinkAddress, LinkAddressFn};
 pub use context::other_nodes::OtherNodes;
 pub use context::params::{Flag, Range, TimeParam};
 pub use context::rtsp_state::{RtspAddresses, RtspState};
-pub use guard::audit_trail::is_posted_event;
 pub use guard::auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer_token, find_cookie, forbidden,
     only_root_under_four_eyes, session_cookie,

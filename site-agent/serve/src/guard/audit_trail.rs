@@ -141,7 +141,7 @@ fn is_change(method: &Method) -> bool {
     !matches!(*method, Method::GET | Method::HEAD)
 }
 
-pub fn is_posted_event(request: &Request) -> bool {
+pub(crate) fn is_posted_event(request: &Request) -> bool {
     let route = request.extensions().get::<MatchedPath>();
     request.method() == Method::POST && route.is_some_and(|route| route.as_str() == POST_EVENT)
 }

@@ -49,7 +49,6 @@
             <p class="small soft">{removalTexts.stay}</p>
           </div>
         {/if}
-        {#if !made || made.may_lack_links}<p class="small soft">{removalTexts.mayLack}</p>{/if}
       {/snippet}
     </Loaded>
   </Form>

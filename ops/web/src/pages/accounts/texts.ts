@@ -36,5 +36,4 @@ export const removalTexts = {
   adminLink: 'The unused link for a new administrator',
   endAll: 'End these too',
   stay: 'Without the tick they go on working.',
-  mayLack: 'Not all hub nodes are updated, so it may have made further links. Look through the exports.',
 };
