@@ -361,13 +361,13 @@ impl Agent {
     fn start_retention(&self, origin: OriginId) -> anyhow::Result<Thread> {
         let (replication, config, pairs) =
             (self.replication.clone(), self.config.clone(), self.pairs.clone());
-        let uplink = self.hub.as_ref().map(|_| self.uplink.clone());
+        let has_hub = self.hub.is_some();
         let rules = move || {
             let config = config.now();
             let mut rules = config.retention();
             replication.protect_unsent(&config.site.id, &mut rules);
             pairs.add_retention(&mut rules);
-            rules.pruning = storage::pruning_rules(uplink.as_deref());
+            rules.pruning = Some(storage::pruning_rules(has_hub));
             rules
         };
         let settings = retention::RetentionSettings {

@@ -386,7 +386,6 @@ fn link_of(uplink: &UplinkStatus, replication: &ReplicationRulesWatch) -> LinkCo
         to_site: Some(state.restore),
         waits_for: waits_for.to_owned(),
         received: uplink.received(),
-        withholds_cards: uplink.withholds_cards(),
         owed: replication.owed().entries.clone(),
     }
 }

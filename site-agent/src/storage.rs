@@ -10,7 +10,6 @@ use archive::segment_files::SegmentFile;
 use retention::plan::{DeletionRules, RetentionPolicy};
 use retention::site_holds::{PartnerHolds, SiteHolds};
 use retention::{self, Holds, OwedLedgers, PRUNING_MARGIN, PruningRules};
-use sender::UplinkStatus;
 use wire::{OriginKind, SiteId, proto};
 
 use crate::config::SiteConfig;
@@ -45,14 +44,10 @@ pub(crate) fn load_partner_holds(config: &SiteConfig, holds: &Arc<Holds>) -> Par
     PartnerHolds::load(&config.archive.dir, &config.hub_address(), holds.clone())
 }
 
-/// `uplink` is `None` at a site without a hub. A hub that doesn't know pruning could never get pruned ledgers again.
-pub(crate) fn pruning_rules(uplink: Option<&UplinkStatus>) -> Option<PruningRules> {
-    let owed = match uplink {
-        None => OwedLedgers::None,
-        Some(uplink) if uplink.hub_knows_pruning() => OwedLedgers::All,
-        Some(_) => return None,
-    };
-    Some(PruningRules { margin: PRUNING_MARGIN, owed })
+/// A site with a hub prunes only what the hub has acknowledged.
+pub(crate) fn pruning_rules(has_hub: bool) -> PruningRules {
+    let owed = if has_hub { OwedLedgers::All } else { OwedLedgers::None };
+    PruningRules { margin: PRUNING_MARGIN, owed }
 }
 
 /// Restores a lost index from the files alone, because there is no hub that knows more about them.

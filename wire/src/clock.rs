@@ -179,7 +179,7 @@ pub fn vouched() -> Option<UnixMicros> {
 pub struct TimeForSites {
     /// A site may also delete by it.
     pub hub_us: i64,
-    /// A site may only record by it. Sites of 0.4.0 and earlier don't see it, since they would delete by it.
+    /// A site may only record by it.
     pub doubted_us: i64,
 }
 

@@ -203,7 +203,7 @@ mod tests {
         let policies: StreamPolicies = all.iter().cloned().collect();
         let encoded = policies.to_proto();
         assert_eq!(encoded.len(), 5);
-        assert_eq!(encoded[4].replicate(), proto::Replicate::OnDemand, "what earlier hubs read");
+        assert_eq!(encoded[4].replicate(), proto::Replicate::OnDemand, "how it is encoded");
         let read = StreamPolicies::from_proto(&encoded).unwrap();
         assert_eq!(read, policies);
         for (stream, policy) in &all {

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Towards cameras, webhooks and object stores.
 pub const USER_AGENT: &str = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
-/// Released hubs read the last word as the version, so nothing may follow it.
+/// Hubs read the last word as the version, so nothing may follow it.
 pub const SITE_SOFTWARE: &str = concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION"));
 pub const HUB_SOFTWARE: &str = concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION"));
 
@@ -22,7 +22,7 @@ pub fn commit() -> Option<&'static str> {
     COMMIT.get().copied().flatten()
 }
 
-/// For people: `0.4.0 (4acab18f)`.
+/// For people: `0.6.0 (64260603)`.
 pub fn with_commit(version: &str, commit: Option<&str>) -> String {
     commit.map_or_else(|| version.to_owned(), |commit| format!("{version} ({commit})"))
 }

@@ -132,7 +132,6 @@ pub(crate) async fn start(
         has_majority: Box::new(move || reached.has_majority()),
         pairs: Box::new(move || paired.pairs()),
         forbidden: Box::new(move || probing.sites_with_forbidden_cameras()),
-        sites: downlink.sites.clone(),
         config: running_config.clone(),
     };
     let fleet_api = FleetApi::start(node, retention_api.clone(), surroundings);

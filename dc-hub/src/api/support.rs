@@ -187,14 +187,9 @@ impl SupportApi {
         self.node.quorum.explain(site).ok_or_else(unknown)
     }
 
-    /// Sends a request to a site's agent, and turns a refusal or failure into an error. `doing` completes the message "the agent … is
-    /// too old to …", for an agent that doesn't understand the request.
-    async fn ask(&self, site: &SiteId, request: Request, doing: &str) -> Result<Response, ApiError> {
+    /// Sends a request to a site's agent, and turns a refusal or failure into an error.
+    async fn ask(&self, site: &SiteId, request: Request) -> Result<Response, ApiError> {
         match self.sites.ask(site, request).await? {
-            response if response.is_not_understood() => Err(ApiError::new(
-                ErrorKind::Refused,
-                format!("the agent of site {site} is too old to {doing}: update it first"),
-            )),
             Response::Refused(why) => {
                 Err(ApiError::new(ErrorKind::Refused, excerpt_within(&why, REFUSAL_BYTES_MAX)))
             }
@@ -205,7 +200,7 @@ impl SupportApi {
     }
 
     async fn log(&self, site: &SiteId, lines: u32) -> Result<RecorderLog, ApiError> {
-        match self.ask(site, Request::Support(SupportRequest::Log { lines }), "send its log").await? {
+        match self.ask(site, Request::Support(SupportRequest::Log { lines })).await? {
             Response::Log(log) => Ok(*log),
             _ => Err(unexpected_answer()),
         }
@@ -219,14 +214,13 @@ impl SupportApi {
         caller: &Caller,
         dry_run: DryRun,
     ) -> Result<Vec<String>, ApiError> {
-        let doing = if camera.is_some() { "restart a camera" } else { "be restarted from the hub" };
         let request = RestartRequest {
             id: wire::clock::seed(),
             camera,
             by: caller.name().to_owned(),
             dry_run: dry_run.is_set(),
         };
-        match self.ask(site, Request::Support(SupportRequest::Restart(request)), doing).await? {
+        match self.ask(site, Request::Support(SupportRequest::Restart(request))).await? {
             Response::Restarts(cameras) => Ok(cameras.iter().map(|camera| excerpt(camera)).collect()),
             _ => Err(unexpected_answer()),
         }
@@ -262,8 +256,7 @@ impl SupportApi {
 
     /// Adds the site's status, settings, log and cameras' dialogues to the report. What can't be collected is named in `missing`.
     async fn add_site_parts(&self, site: &SiteId, cameras: Vec<String>, report: &mut SupportReport) {
-        match self.ask(site, Request::Support(SupportRequest::Overview), "send its status and settings").await
-        {
+        match self.ask(site, Request::Support(SupportRequest::Overview)).await {
             Ok(Response::Overview { status, settings }) => {
                 report.status = status;
                 report.settings = settings;
@@ -281,8 +274,7 @@ impl SupportApi {
             report.missing.push("the cameras' dialogues: the hub knows no camera of the site yet".to_owned());
         }
         let diagnose = |camera: String| async move {
-            let answer =
-                self.ask(site, Request::Diagnose { camera: camera.clone() }, "diagnose a camera").await;
+            let answer = self.ask(site, Request::Diagnose { camera: camera.clone() }).await;
             (camera, answer)
         };
         let mut answers = stream::iter(cameras).map(diagnose).buffered(CAMERAS_AT_ONCE);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::audit::MissingRecords;
 use api::footage::SiteFigures;
 use api::names::SiteNames;
-use api::status::{Interruption, NodeState, ReportedStream, SiteLink, human, release_numbers};
+use api::status::{Interruption, NodeState, ReportedStream, SiteLink, TOO_OLD, human};
 use cluster::cameras::{is_recorder_down, site_names, site_statuses};
 use custody::keepers::streams_with_losses;
 use decide::CameraId;
@@ -170,8 +170,8 @@ fn why_records_are_missing(link: Option<&SiteLink>, is_late: bool) -> Option<Str
     let Some(link) = link.filter(|link| link.connected || link.since_us.0 > 0) else {
         return Some("it isn't connected".to_owned());
     };
-    if link.version.as_deref().is_some_and(|version| release_numbers(version) < vec![0, 5]) {
-        Some("its agent is older than 0.5.0, and sends none".to_owned())
+    if link.is_too_old() {
+        Some(TOO_OLD.to_owned())
     } else if !link.connected {
         Some(format!(
             "it hasn't been connected for {}",

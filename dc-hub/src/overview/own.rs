@@ -31,7 +31,7 @@ impl HubView {
         let had_session = heard.as_ref().is_some_and(SiteState::had_session);
         let contact = heard.as_ref().map_or(snapshot.began, |heard| heard.last_contact.max(snapshot.began));
         let mut link = heard.map(SiteLink::from).unwrap_or_default();
-        if !had_session {
+        if !had_session && link.detail.is_empty() {
             link.detail = never_connected().detail;
         }
         if state.site(site).and_then(|site| site.vault).is_some_and(|keeper| keeper != self.relay.me()) {
@@ -56,8 +56,7 @@ impl HubView {
             transport: None,
             interruption: Some(Interruption::Stranded),
             since_us: if had_session && !link.connected { link.since_us } else { since },
-            detail: "its heartbeats arrive, but its footage doesn't. `holdfast status` at the site says why; if UDP is \
-                     blocked there, open it or update the site"
+            detail: "its heartbeats arrive, but its footage doesn't. `holdfast status` at the site says why"
                 .to_owned(),
             ..link
         }

@@ -80,13 +80,10 @@ impl HubView {
             report: report.as_deref(),
         };
         let mut pair = facts.assess();
-        let too_old = [site, partner].into_iter().find(|one| sites.is_too_old_to_pair(one));
         let obstacle = match state.site(partner) {
             None => Some(format!("{partner} hasn't joined this hub")),
             Some(_) if !is_in_force => Some(format!("{partner} is out of service")),
-            Some(_) => {
-                too_old.map(|old| format!("{old} runs a version that can't be one of a pair: update it"))
-            }
+            Some(_) => None,
         };
         let lacks_holds = |known: &SiteRecord, confirmed: &[u8]| {
             !state.holds_in_force(site).is_empty()

@@ -6,6 +6,7 @@ mod drill;
 mod fixture;
 mod forged;
 mod memory_exhaustion;
+mod old_hub;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -499,12 +499,6 @@ impl VaultView for Vault {
         record.acknowledgeable().difference(&self.archive.awaited_files(ledger, &record))
     }
 
-    fn received_segments(&self, ledger: &LedgerId, most: usize) -> Vec<SegmentNumber> {
-        // If the index can't be read, the site sends them again.
-        let segments = self.archive.stored_segments(ledger, &self.received(ledger), most);
-        segments.unwrap_or_default().into_iter().map(|segment| segment.number).collect()
-    }
-
     fn gone(&self, ledger: &LedgerId) -> RangeSet {
         let record = self.archive.ledger(ledger).unwrap_or_default();
         let gone = record.gone().union(&record.elsewhere());

@@ -356,16 +356,7 @@ impl Site {
                 Err(rejection_error(rejection))
             }
             // The audit log gets the change as it was requested, whatever the site reports.
-            SubmitOutcome::Decided(revision) => {
-                let chooses =
-                    |change: &CatalogChange| change.settings().any(|settings| settings.transport.is_some());
-                let is_ignored = chooses(&change) && !chooses(&revision.change);
-                let mut decided = views::decided(&Revision { change, ..revision });
-                if is_ignored {
-                    decided.message += " The site has ignored the transport: update its agent.";
-                }
-                Ok(decided)
-            }
+            SubmitOutcome::Decided(revision) => Ok(views::decided(&Revision { change, ..revision })),
         }
     }
 }

@@ -19,7 +19,7 @@ use wire::permit::{DeletionGuards, DeletionPermit};
 
 /// The largest valid catalog fits.
 pub const BYTES_MAX: usize = 1 << 20;
-/// The text of [`Response::Failed`] for an unknown request. Hubs recognise earlier releases by it, so it can't change.
+/// The text of [`Response::Failed`] for an unknown request. It lets a later hub recognise what this release lacks, so it can't change.
 pub const NOT_UNDERSTOOD: &str = "the site doesn't understand this request: update its agent";
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -125,7 +125,7 @@ pub struct KeyRequest {
     pub sealed_to: Option<RecoveryFingerprint>,
     /// Those that it can't open.
     pub sealed_keys: Vec<Vec<u8>>,
-    /// The last one that it was given. A node of 0.5.0 leaves it out of [`KeyOffer::known`].
+    /// The last one that it was given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stamp: Option<PassStamp>,
 }
@@ -140,11 +140,10 @@ pub struct SettingsOffer {
     /// Settings that would have caused the locks of the site's last machine. A machine that has no settings yet takes them first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inherited: Option<SiteSettings>,
-    /// The limits that were asked for, while the hub doesn't permit shorter ones. `settings` has the longer limits meanwhile,
-    /// for the sites of 0.4.0 and earlier, which don't read this.
+    /// The limits that were asked for, while the hub doesn't permit shorter ones. `settings` has the longer limits meanwhile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unpermitted: Option<SiteKeep>,
-    /// Whether what the hub doesn't permit yet is only a retention. A hub of 0.5.0 doesn't say.
+    /// Whether what the hub doesn't permit yet is only a retention.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_only_retention_unpermitted: bool,
 }
@@ -204,10 +203,6 @@ pub enum Response {
 }
 
 impl Response {
-    pub fn is_not_understood(&self) -> bool {
-        matches!(self, Self::Failed(why) if why == NOT_UNDERSTOOD)
-    }
-
     /// Doesn't trust the site: the result goes into the control log and into browsers.
     pub fn decode(bytes: &[u8]) -> io::Result<Self> {
         let response = serde_json::from_slice(bytes)?;

@@ -242,8 +242,7 @@ async fn send_batch(
     let archive = shared.source.archive.clone();
     let read = move || (read_parts(&archive, &batch), batch);
     // The batch is kept until it is written: its segment counts as sent when it is dropped.
-    let (mut parts, batch) = tokio::task::spawn_blocking(read).await.context("read segment")?;
-    parts.retain(|part| part.locked.is_none() || shared.hub_opens_locked.get() == Some(&true));
+    let (parts, batch) = tokio::task::spawn_blocking(read).await.context("read segment")?;
     let (count, bytes) = (parts.len() as u64, parts.iter().map(|part| part.data.len() as u64).sum::<u64>());
     let mut pieces = Vec::with_capacity(2 * parts.len());
     for part in parts {

@@ -85,11 +85,9 @@ pub struct SenderContext {
     pub(crate) watched: Mutex<BTreeSet<LedgerId>>,
     /// Set when the hub node has accepted the connection. Contains the key with which to encrypt camera logins for it.
     pub welcomed: SetOnce<Bytes>,
-    pub(crate) hub_opens_locked: OnceLock<bool>,
-    pub(crate) hub_takes_compressed: OnceLock<bool>,
     /// Set when the stream for heartbeats is open. Other streams must be opened after it.
     pub heartbeats_open: SetOnce<()>,
-    /// Set when footage waits that only a new connection can offer: of an earlier run that has become owed, or from a card.
+    /// Set when footage waits that only a new connection can offer: of an earlier run that has become owed.
     pub needs_new_offer: SetOnce<()>,
     /// When the hub has reported what it has. Parts recorded before don't count as live.
     pub running_since: OnceLock<Instant>,
@@ -120,8 +118,6 @@ impl SenderContext {
             queues: Mutex::default(),
             watched: Mutex::default(),
             welcomed: SetOnce::new(),
-            hub_opens_locked: OnceLock::new(),
-            hub_takes_compressed: OnceLock::new(),
             heartbeats_open: SetOnce::new(),
             needs_new_offer: SetOnce::new(),
             running_since: OnceLock::new(),

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
+use api::status::{OLDEST_PEER, is_too_old};
 use archive::{ArchiveChange, ArchiveReader};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -33,11 +34,12 @@ pub(crate) async fn read(
         let message = history.decompress(message)?;
         if let Some(proto::hub_message::Kind::Welcome(welcome)) = &message.kind {
             shared.side.welcomed((&shared.connection, shared.begun_boot_us), welcome)?;
+            // Such a node would ignore or misread what is sent. Without a session, all footage stays unacknowledged.
+            ensure!(
+                !is_too_old(&welcome.software),
+                "the hub node runs a release before {OLDEST_PEER}: update the hub. The footage waits here until then"
+            );
             shared.source.status.set_store_interval(welcome.stores_every_s);
-            shared.source.status.set_withholds_cards(!welcome.knows_cards);
-            shared.source.status.set_hub_knows_pruning(welcome.knows_pruning);
-            let _ = shared.hub_opens_locked.set(welcome.opens_locked);
-            let _ = shared.hub_takes_compressed.set(welcome.takes_compressed);
             if welcome.wants_restored {
                 // Before the session sees the welcome, so that they are part of its first offer.
                 let restored = shared.source.restored_summaries();
@@ -266,15 +268,7 @@ async fn send_entries(
         let message = match batch {
             Batch::Entries(entries) => proto::site_message::Kind::Entries(entries),
             Batch::Pruned(pruned) => {
-                if !shared.session.lock().reach_pruned(&ledger, pruned.first..pruned.next) {
-                    tracing::error!(
-                        %ledger,
-                        "can't send a recording: the hub lacks its oldest entries, which are pruned here, and is \
-                         too old to do without them. Update all hub nodes"
-                    );
-                    shared.source.status.update(|state| state.withheld.push(ledger.to_string()));
-                    break;
-                }
+                shared.session.lock().reach_pruned(&ledger, pruned.first..pruned.next);
                 proto::site_message::Kind::Pruned(pruned)
             }
         };
@@ -291,10 +285,10 @@ struct ControlWriter {
 }
 
 impl ControlWriter {
-    /// Sends a message, compressed if the hub understands that.
+    /// Sends a message, compressed once the hub has welcomed the site.
     async fn send(&mut self, shared: &SenderContext, kind: proto::site_message::Kind) -> anyhow::Result<()> {
         let mut message = proto::SiteMessage { kind: Some(kind) };
-        if shared.hub_takes_compressed.get() == Some(&true) {
+        if shared.welcomed.initialized() {
             message = self.history.compress(message);
         }
         frame::write(&mut self.quic, &message).await.context("write control stream")

@@ -30,9 +30,8 @@ const FILLERS_MAX: u64 = 32;
 pub(crate) async fn run(context: Arc<SenderContext>) -> anyhow::Result<()> {
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
-        let is_allowed = context.running_since.get().is_some()
-            && context.session.lock().may_send_filler()
-            && context.shaper.rate(TrafficClass::Backlog).is_none();
+        let is_allowed =
+            context.running_since.get().is_some() && context.shaper.rate(TrafficClass::Backlog).is_none();
         if is_allowed && let Some(bytes_max) = begin(&context) {
             fill(&context, bytes_max).await?;
         }

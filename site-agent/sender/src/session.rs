@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use wire::dial::PathIndex;
 use wire::session::site::{SiteSession, SiteSessionLimits};
 use wire::transport::explain;
-use wire::{OriginKind, frame, proto};
+use wire::{frame, proto};
 
 use super::backlog::{self, Job, Lane};
 use super::context::{SenderContext, SessionHooks, priority};
@@ -26,11 +26,6 @@ use crate::restorer::{RestoreSettings, Restorer};
 const HAVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The wait goes on while so much travels in that time, since the lists of a thin line's holes can have many megabytes.
 const HAVE_PROGRESS_BYTES: u64 = 2 << 20;
-
-/// When a hub that takes no footage from cards is asked again. The pause doubles each time: a node that has just started may
-/// not have heard the others yet, and those may be updated later.
-const CARDS_RETRY_MIN: Duration = Duration::from_secs(15);
-const CARDS_RETRY_MAX: Duration = Duration::from_secs(3600);
 
 /// A running replication session.
 pub struct ReplicationSession {
@@ -58,7 +53,7 @@ impl ReplicationSession {
             SiteSession::owing(hello, source.ledger_summaries(), owed, SiteSessionLimits::default());
         let shared = Arc::new(SenderContext::new((side, source), (path, connection), session));
         // Each connection checks the ledgers again, since the hub's archive may have been replaced.
-        shared.source.status.update(|state| (state.quarantined, state.withheld) = Default::default());
+        shared.source.status.update(|state| state.quarantined.clear());
         shared.source.status.forget_received();
         shared.line().reconnect();
         let is_thin = shared.line().is_thin();
@@ -73,7 +68,6 @@ impl ReplicationSession {
         tasks.spawn(previews::run(shared.clone()));
         tasks.spawn(receipts::fetch(shared.clone()));
         tasks.spawn(check_progress(shared.clone()));
-        tasks.spawn(offer_cards_again(shared.clone()));
         tasks.spawn(line_watch::follow(shared.clone()));
         if shared.source.recorder == RecorderKind::Own {
             tasks.spawn(line_probe::run(shared.clone()));
@@ -152,18 +146,4 @@ async fn check_progress(shared: Arc<SenderContext>) -> anyhow::Result<()> {
         }
     }
     std::future::pending().await
-}
-
-/// Never returns.
-async fn offer_cards_again(shared: Arc<SenderContext>) -> anyhow::Result<()> {
-    let source = &shared.source;
-    let pause = CARDS_RETRY_MIN.saturating_mul(2u32.saturating_pow(source.status.card_refusals()));
-    loop {
-        tokio::time::sleep(pause.min(CARDS_RETRY_MAX)).await;
-        if source.status.withholds_cards()
-            && source.has_pending_where(|ledger| ledger.origin.kind() == OriginKind::Card)
-        {
-            let _ = shared.needs_new_offer.set(());
-        }
-    }
 }

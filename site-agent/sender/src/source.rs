@@ -148,13 +148,8 @@ impl ReplicationSource {
 
     /// Whether some entries are not acknowledged, or a ledger is still being written.
     pub fn has_pending(&self) -> bool {
-        self.has_pending_where(|_| true)
-    }
-
-    pub(crate) fn has_pending_where(&self, counts: impl Fn(&LedgerId) -> bool) -> bool {
         let pending = |ledger: &LedgerId, record: &LedgerRecord| {
-            (counts(ledger) && self.sends(ledger, record) && self.recorder.concerns(record, true))
-                .then_some(())
+            (self.sends(ledger, record) && self.recorder.concerns(record, true)).then_some(())
         };
         !self.archive.map_site_ledgers(&self.site, pending).is_empty()
     }

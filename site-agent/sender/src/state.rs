@@ -1,7 +1,7 @@
 //! The status of the connection to the hub.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use api::status::{LinkMetrics, LiveLag, Storage, UnstoredFootage, Uplink, UplinkLine};
 use parking_lot::{Mutex, MutexGuard};
@@ -46,9 +46,6 @@ pub struct UplinkStatus {
     received: Mutex<ReceivedEntries>,
     owed: Mutex<BTreeMap<StreamId, u64>>,
     awaited: Mutex<OwedEntries>,
-    /// The number of connections in a row in which the hub has taken no footage from cards.
-    card_refusals: AtomicU32,
-    hub_knows_pruning: AtomicBool,
     /// The site itself has ended the last connection, and no attempt has failed since. Changed with `state` locked.
     is_reconnecting: AtomicBool,
     unscanned: Mutex<Vec<StreamId>>,
@@ -102,29 +99,6 @@ impl UplinkStatus {
     /// What the hub has asked for, or has a part of, and hasn't acknowledged, as of the last connection.
     pub fn awaited(&self) -> OwedEntries {
         self.awaited.lock().clone()
-    }
-
-    /// Whether the hub of the last connection was too old for footage from cameras' cards.
-    pub fn withholds_cards(&self) -> bool {
-        self.card_refusals() > 0
-    }
-
-    pub(crate) fn card_refusals(&self) -> u32 {
-        self.card_refusals.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn set_withholds_cards(&self, withholds: bool) {
-        let refusals = if withholds { self.card_refusals().saturating_add(1) } else { 0 };
-        self.card_refusals.store(refusals, Ordering::Relaxed);
-    }
-
-    /// As of the last connection of this run; `false` before the first.
-    pub fn hub_knows_pruning(&self) -> bool {
-        self.hub_knows_pruning.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn set_hub_knows_pruning(&self, knows: bool) {
-        self.hub_knows_pruning.store(knows, Ordering::Relaxed);
     }
 
     /// Entries around events that the hub hasn't received, as of the last connection.

@@ -190,7 +190,7 @@ impl Encryption {
             self.keep_stamp(stamp).await;
         }
         self.offer.send_replace(offer);
-        // Only the next session needs a new stamp, and a node of 0.5.0 never knows one.
+        // Only the next session needs a new stamp.
         let is_known = |request: &KeyRequest| {
             known.as_ref().is_some_and(|known| *known == KeyRequest { stamp: known.stamp, ..request.clone() })
         };

@@ -1,7 +1,7 @@
 //! Tells the voters the problems in the site's own status.
 //!
 //! Each acknowledgement of a heartbeat names the list that its node has. So a list travels once to each node, on whichever
-//! connection carries the heartbeats, and again after that node has restarted. A node of an earlier release gets none.
+//! connection carries the heartbeats, and again after that node has restarted. A node that hasn't said which list it has gets none.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -134,7 +134,7 @@ mod tests {
         let mut is_sent = |latest, at_node, seconds| {
             delivery.take_turn(latest, at_node, start + Duration::from_secs(seconds))
         };
-        assert!(!is_sent(1, None, 0), "a node of an earlier release");
+        assert!(!is_sent(1, None, 0), "the node hasn't said which list it has");
         assert!(is_sent(1, Some(0), 0));
         assert!(!is_sent(1, Some(0), 1), "it is under way");
         assert!(!is_sent(1, Some(1), 100));

@@ -55,7 +55,7 @@ states! {
     Assisting: "a standby recorded beside a site that did not progress",
     Fenced: "an epoch fence refused an effect of an old epoch",
     PausedWhileRecording: "a recorder was frozen in the middle of a segment",
-    ToldAsTails: "a site that doesn't know `Received` connected to a node with unstored footage",
+    ConnectedBeforeUpload: "a site connected to a node with unstored footage",
     WipedBeforeUpload: "a node was wiped with footage that it hadn't stored",
     DeadBeforeIndex: "a node died between its packs and their index object",
     UploadedTwice: "a segment was uploaded in a second pack",

@@ -59,8 +59,8 @@ impl Suite {
     /// Whether so many seeds of this suite must reach the state.
     pub fn must_reach(self, state: State, seeds: u64) -> bool {
         match self {
-            Self::Everything => seeds >= 1000 && state < State::ToldAsTails,
-            Self::Store => seeds >= 100 && state >= State::ToldAsTails,
+            Self::Everything => seeds >= 1000 && state < State::ConnectedBeforeUpload,
+            Self::Store => seeds >= 100 && state >= State::ConnectedBeforeUpload,
             Self::Flapping | Self::Status | Self::Gateways | Self::Crowds => false,
         }
     }

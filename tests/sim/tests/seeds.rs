@@ -62,7 +62,8 @@ fn the_jobs_of_a_hub_with_a_store_break_nothing() {
 #[ignore = "long: some minutes; `ops/test.sh --long`"]
 fn a_hub_with_a_store_reaches_its_rare_states_and_breaks_nothing() {
     let summary = play(Suite::Store, 1000, 100);
-    let missing: Vec<_> = summary.reach.missing().filter(|state| *state >= State::ToldAsTails).collect();
+    let missing: Vec<_> =
+        summary.reach.missing().filter(|state| *state >= State::ConnectedBeforeUpload).collect();
     assert!(missing.is_empty(), "never reached: {missing:?}");
 }
 

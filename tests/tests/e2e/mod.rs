@@ -79,6 +79,7 @@ mod names;
 mod neighbours;
 mod node_clocks;
 mod nodes;
+mod old_site;
 mod only_disk;
 mod openid;
 mod other_streams;

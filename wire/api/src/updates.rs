@@ -151,7 +151,7 @@ pub enum SiteUpdateState {
     Vanished,
     /// For example because its key hasn't signed the package, or it runs a later version.
     Refused,
-    /// Its release is earlier than 0.4.0, and has to be updated by hand once.
+    /// Its agent takes no updates from the hub, and has to be updated by hand once.
     TooOld,
     /// It has no pinned key, so it takes no updates.
     NoKey,

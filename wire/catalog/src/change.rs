@@ -29,11 +29,6 @@ impl CameraSettings {
         let texts = [&self.name, &self.url].into_iter().chain(&self.sub_url).chain(&self.onvif).chain(login);
         150 + texts.map(String::len).sum::<usize>()
     }
-
-    /// Sites and hub nodes from before multicast can't read such settings.
-    pub fn uses_multicast(&self) -> bool {
-        self.transport == Some(CameraTransport::Multicast)
-    }
 }
 
 /// How a camera sends its packets. For TLS, use an `rtsps://` URL with `tcp`.

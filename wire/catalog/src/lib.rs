@@ -6,11 +6,11 @@
 
 mod catalog;
 mod change;
-mod compat;
 mod hours;
 pub mod keep;
 pub mod line;
 mod mirror;
+mod portable_hours;
 pub mod settings;
 pub mod settings_check;
 #[cfg(test)]

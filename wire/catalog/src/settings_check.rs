@@ -184,7 +184,7 @@ pub fn check_streams(streams: &[StreamSettings]) -> Result<(), String> {
         } else if is_added && name == "main" {
             "takes the camera's url: write it there".to_owned()
         } else if !is_added && stream.replicate.is_some() {
-            // Sites of earlier releases get no streams, and must not miss a `never`.
+            // The camera's keys state it for these streams, so that a `never` has one place.
             "takes the camera's replicate or replicate_sub: write it there".to_owned()
         } else if stream.rate_mbit.is_some_and(|rate| !STREAM_MBIT_RANGE.contains(&f64::from(rate))) {
             format!("needs a rate_mbit from {} to {}", STREAM_MBIT_RANGE.start(), STREAM_MBIT_RANGE.end())
@@ -356,10 +356,6 @@ mod tests {
         let settings = SiteSettings { cameras: [("a".into(), footage)].into(), ..SiteSettings::default() };
         let keys: Vec<_> = settings.check().into_iter().map(|(key, _)| key).collect();
         assert_eq!(keys, ["cameras.a.motion_masks", "cameras.a.event_after_s", "cameras.a.event_kinds"]);
-        let earlier = settings.without_events();
-        assert_eq!((settings.uses_events(), earlier.uses_events()), (true, false));
-        let modes = [earlier.cameras["a"].replicate, earlier.cameras["a"].replicate_sub];
-        assert_eq!(modes, [Some(wire::ReplicationMode::Live), Some(wire::ReplicationMode::Never)]);
     }
 
     #[test]

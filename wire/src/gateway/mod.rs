@@ -20,7 +20,7 @@ pub use mac::MacAddress;
 
 /// The version of the messages in `proto/gateway.proto`.
 pub const PROTOCOL: u32 = 1;
-/// What a gateway lets through. From 1 on, that includes receiver reports and every spelling of a track's URL.
+/// What a gateway lets through. A node of the previous release sends no receiver reports to one that names 0.
 pub const FILTER_VERSION: u32 = 1;
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest message on the control stream.

@@ -370,9 +370,7 @@ impl HubSession {
         let safe =
             segments.intersection(&self.peer.durable(view, ledger)).union(&others.difference(&received));
         self.ack(ledger, &safe, proto::Durability::Node);
-        if self.peer == Peer::Site {
-            self.tell_received(ledger, &received.difference(&safe));
-        }
+        self.tell_received(ledger, &received.difference(&safe));
     }
 
     fn tell_received(&mut self, ledger: &LedgerId, seqs: &RangeSet) {

@@ -3,8 +3,8 @@
 use super::site::{OwnHead, Phase, SiteAction, SiteSession, ledgers_in_have};
 use crate::chain::ChainHead;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
+use crate::proto;
 use crate::range::RangeSet;
-use crate::{OriginKind, proto};
 
 /// The highest number of ranges read from one Want.
 pub(super) const WANT_RANGES_MAX: usize = 1000;
@@ -50,14 +50,6 @@ impl SiteSession {
     fn handle_welcome(&mut self, welcome: &proto::Welcome) -> Result<(), NameError> {
         self.vault = Some((VaultId::from_bytes(&welcome.vault)?, welcome.generation));
         self.phase = Phase::Offering;
-        self.hub_knows_pruning = welcome.knows_pruning;
-        self.hub_discards_filler = welcome.discards_filler;
-        self.withholds_cards = !welcome.knows_cards;
-        if self.withholds_cards {
-            let is_card = |ledger: &LedgerId| ledger.origin.kind() == OriginKind::Card;
-            self.ledgers.retain(|ledger, _| !is_card(ledger));
-            self.settled.forget(is_card);
-        }
         let offers = self.settled.initial_offers(self.ledgers.values().map(|ledger| &ledger.facts));
         self.offer(offers);
         Ok(())

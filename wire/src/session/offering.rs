@@ -63,13 +63,6 @@ impl SettledOffers {
         }
     }
 
-    /// Before the first offer: leaves ledgers out of this connection.
-    pub(super) fn forget(&mut self, is_left_out: impl Fn(&LedgerId) -> bool) {
-        for (ledger, _) in self.settled.extract_if(.., |ledger, _| is_left_out(ledger)) {
-            self.summary.remove(&ledger);
-        }
-    }
-
     /// Moves a ledger to the individual ones.
     pub(super) fn take(&mut self, ledger: &LedgerId) -> Option<LedgerSummary> {
         self.settled.remove(ledger)

@@ -117,11 +117,6 @@ impl RecallSender {
         }
     }
 
-    /// The site can't follow the ledger any further, even if it grows.
-    pub fn give_up(&mut self, ledger: &LedgerId) {
-        self.skip_to(ledger, Seq(u64::MAX));
-    }
-
     pub fn next_step(&mut self) -> Option<RecallBatch> {
         let ledger = self.due.first().cloned()?;
         let progress = self.ledgers.get_mut(&ledger)?;
@@ -178,16 +173,11 @@ mod tests {
     }
 
     #[test]
-    fn a_pruned_range_takes_one_step_and_a_ledger_that_is_given_up_holds_up_no_other() {
+    fn a_pruned_range_takes_one_step() {
         let mut recall_sender = RecallSender::default();
         let end = 1 << 40;
-        for run in [1, 2] {
-            recall_sender.set_ledger_length(ledger(run), Seq(end + 2));
-        }
+        recall_sender.set_ledger_length(ledger(2), Seq(end + 2));
         let step = |run, new, seqs| Some(RecallBatch { ledger: ledger(run), new, seqs });
-        assert_eq!(recall_sender.next_step(), step(1, true, 0..512));
-        recall_sender.give_up(&ledger(1));
-        recall_sender.set_ledger_length(ledger(1), Seq(end + 3));
         assert_eq!(recall_sender.next_step(), step(2, true, 0..512));
         recall_sender.skip_to(&ledger(2), Seq(end));
         assert_eq!(recall_sender.next_step(), step(2, false, end..end + 2));

@@ -15,7 +15,6 @@ use super::backlog::{BacklogJobs, URGENT_MAX};
 use super::ledger::Ledger;
 use super::offering::{SettledOffers, state_of};
 use super::settled::LedgerNameCodec;
-use crate::OriginKind;
 use crate::chain::ChainHead;
 use crate::entry::part_count;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, StreamId, VaultId};
@@ -51,7 +50,7 @@ impl Default for SiteSessionLimits {
 pub enum SiteAction {
     /// Send this on the control stream.
     Control(proto::SiteMessage),
-    /// Read these entries and send them on the control stream. At pruned ones, ask [`SiteSession::reach_pruned`].
+    /// Read these entries and send them on the control stream. At pruned ones, call [`SiteSession::reach_pruned`].
     Entries { ledger: LedgerId, seqs: Range<u64> },
     /// Send the missing parts of this segment as backlog, then call [`SiteSession::backlog_sent`].
     Backlog {
@@ -96,12 +95,6 @@ pub(super) enum Phase {
 pub struct SiteSession {
     pub(super) limits: SiteSessionLimits,
     pub(super) policies: SessionPolicies,
-    /// The ledgers of cards aren't offered, because this hub would take them for runs of the recorder.
-    pub(super) withholds_cards: bool,
-    /// The hub understands a `Pruned` message in place of entries.
-    pub(super) hub_knows_pruning: bool,
-    /// The hub discards parts that only fill the line for a measurement.
-    pub(super) hub_discards_filler: bool,
     /// The entries around events, whose footage is sent although their stream isn't sent as a whole.
     pub(super) owed: OwedEntries,
     /// Whether a transfer window for scheduled streams is open.
@@ -138,9 +131,6 @@ impl SiteSession {
         let mut session = Self {
             limits,
             policies,
-            withholds_cards: false,
-            hub_knows_pruning: false,
-            hub_discards_filler: false,
             owed,
             window: false,
             is_backlog_stopped: false,
@@ -152,6 +142,7 @@ impl SiteSession {
             out: VecDeque::new(),
         };
         session.add_ledgers(others);
+        // A hub refuses a session without the first, and a node of the previous release takes an absent one for false.
         let hello = proto::Hello { knows_received: true, knows_cards: true, knows_pruning: true, ..hello };
         session.send_control(proto::site_message::Kind::Hello(hello));
         session
@@ -217,27 +208,19 @@ impl SiteSession {
         }
     }
 
-    /// Skips a pruned range, in which the next entries to send lie. Returns whether to send a `Pruned` in their place. If not, the
-    /// hub wouldn't understand that message, and nothing more of the ledger is sent in this connection.
-    #[must_use]
-    pub fn reach_pruned(&mut self, ledger: &LedgerId, pruned: Range<u64>) -> bool {
-        let skipped_to = if self.hub_knows_pruning { pruned.end } else { u64::MAX };
+    /// Skips a pruned range, in which the next entries to send lie. The caller sends a `Pruned` in their place.
+    pub fn reach_pruned(&mut self, ledger: &LedgerId, pruned: Range<u64>) {
         self.out.retain_mut(|action| match action {
             SiteAction::Entries { ledger: queued, seqs } if queued == ledger => {
                 // Entries before the range are queued if the hub has asked for the ledger again.
-                if seqs.start >= pruned.start || !self.hub_knows_pruning {
-                    seqs.start = seqs.start.max(skipped_to);
+                if seqs.start >= pruned.start {
+                    seqs.start = seqs.start.max(pruned.end);
                 }
                 seqs.start < seqs.end
             }
             _ => true,
         });
         self.gone(ledger, &RangeSet::from(pruned));
-        if let Some(view) = self.ledgers.get_mut(ledger).filter(|_| !self.hub_knows_pruning) {
-            view.quarantined = true;
-            view.live.clear();
-        }
-        self.hub_knows_pruning
     }
 
     /// Returns whether the hub has answered the offer completely.
@@ -282,8 +265,7 @@ impl SiteSession {
 
     /// A new ledger was opened. Calling it again for the same ledger has no effect.
     pub fn ledger_opened(&mut self, facts: LedgerSummary) {
-        let is_withheld = self.withholds_cards && facts.ledger.origin.kind() == OriginKind::Card;
-        if is_withheld || self.ledgers.contains_key(&facts.ledger) || self.settled.contains(&facts.ledger) {
+        if self.ledgers.contains_key(&facts.ledger) || self.settled.contains(&facts.ledger) {
             return;
         }
         if self.phase != Phase::Greeting {

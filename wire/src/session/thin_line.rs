@@ -11,18 +11,13 @@ use crate::id::{LedgerId, SegmentNumber, Seq};
 
 /// How long the live parts of an admitted segment may wait.
 const LIVE_AGE_MAX: Duration = Duration::from_secs(60);
-/// The latest unfinished segments of each ledger that are taken up from earlier connections. An earlier release may have left thousands.
+/// The latest unfinished segments of each ledger that are taken up from earlier connections. The hub may have thousands.
 const TAILS_MAX: usize = 4;
 
 impl SiteSession {
     /// Says whether the line is too thin for all live streams.
     pub fn set_thin(&mut self, is_thin: bool) {
         self.jobs.is_thin = is_thin;
-    }
-
-    /// Whether the hub discards parts that only fill the line.
-    pub fn may_send_filler(&self) -> bool {
-        self.hub_discards_filler
     }
 
     /// Replaces the list of the backlog that goes first.

@@ -32,10 +32,6 @@ pub trait VaultView {
     fn durable(&self, ledger: &LedgerId) -> RangeSet {
         self.held(ledger).difference(&self.received(ledger))
     }
-    /// The numbers of the first `most` received segments.
-    fn received_segments(&self, _ledger: &LedgerId, _most: usize) -> Vec<SegmentNumber> {
-        Vec::new()
-    }
     /// Entries whose footage is not in the vault and not needed, because it was deleted here or at the
     /// site.
     fn gone(&self, _ledger: &LedgerId) -> RangeSet {

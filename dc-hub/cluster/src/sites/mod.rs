@@ -67,8 +67,6 @@ pub struct SiteState {
     pub bytes_in: u64,
     /// What the site is still restoring from the hub.
     pub restoring: Option<RestoreProgress>,
-    /// Ledgers that it can't restore, because its agent is too old to take their pruned entries.
-    pub unrestorable_ledgers: u64,
     /// Whether it asks for footage that needs an operator's approval (`holdfast restore allow`).
     pub needs_restore_approval: bool,
     /// How far the site's clock is ahead of the hub's; `None` before it was measured.
@@ -81,10 +79,6 @@ pub struct SiteState {
     pub last_contact: BootInstant,
     backlog: BacklogTrend,
     problems: ReportedList,
-    has_scheduled_streams: bool,
-    is_too_old_to_pair: bool,
-    /// Its backlog as this node counts it, if the site's own figure includes footage that only waits for the object store.
-    missing_segments: Option<u64>,
     /// Whether all entries have arrived that it offered in its present session.
     pub is_compared: bool,
     clock_is_wrong: bool,
@@ -237,8 +231,6 @@ impl SiteRegistry {
         let state = inner.sites.entry(site.clone()).or_default();
         state.connected = true;
         state.is_compared = false;
-        state.missing_segments = None;
-        state.unrestorable_ledgers = 0;
         state.since_us = wire::clock::wall();
         state.address = peer_address(connection).to_string();
         state.path = wire::id::check_slug(&hello.path).is_ok().then(|| hello.path.clone());
@@ -246,8 +238,6 @@ impl SiteRegistry {
         state.restore_refused_us = UnixMicros::default();
         state.certificate_expires_us = peer_certificate_expiry(connection).unwrap_or_default();
         state.take_names(hello);
-        state.has_scheduled_streams =
-            hello.policies.iter().any(|policy| policy.replicate() == proto::Replicate::Scheduled);
         state.connection = ticket;
         let now = boot();
         state.last_contact = now;
@@ -265,6 +255,17 @@ impl SiteRegistry {
         let state = inner.sites.entry(site.clone()).or_default();
         if !state.connected {
             state.take_names(hello);
+        }
+    }
+
+    /// A session was refused for the site's release. The status then shows the site with that reason.
+    pub fn note_refusal(&self, site: &SiteId, hello: &Hello, why: &str) {
+        let mut inner = self.0.lock();
+        let state = inner.sites.entry(site.clone()).or_default();
+        if !state.connected && state.detail != why {
+            state.take_names(hello);
+            state.since_us = wire::clock::wall();
+            why.clone_into(&mut state.detail);
         }
     }
 
@@ -314,7 +315,7 @@ impl SiteRegistry {
         if let Some(reported) = heartbeat.outlook.as_ref().filter(|_| state.connected) {
             state.line =
                 reported.line.as_ref().map(|line| LineLoad::from_report(line, reported.on_second_line));
-            state.note_backlog(now, reported, streams.len());
+            state.note_backlog(now, reported);
         }
         state.note_clock(site, heartbeat.clock_offset_us.map(ClockOffset));
         if !state.cameras.iter().map(|camera| &camera.stream).eq(streams) {
@@ -359,12 +360,6 @@ impl SiteRegistry {
         self.0.lock().sites.get(site).is_some_and(|state| state.cameras.iter().any(is_unwritten))
     }
 
-    pub fn set_missing_segments(&self, site: &SiteId, count: u64) {
-        if let Some(state) = self.0.lock().sites.get_mut(site) {
-            state.missing_segments = Some(count);
-        }
-    }
-
     pub fn set_compared(&self, site: &SiteId) {
         if let Some(state) = self.0.lock().sites.get_mut(site) {
             state.is_compared = true;
@@ -399,9 +394,9 @@ impl SiteRegistry {
         last.is_some_and(|last| wire::clock::wall().since(last) < REPORT_VALIDITY)
     }
 
-    /// False for a site that this node hasn't heard.
-    pub fn is_too_old_to_pair(&self, site: &SiteId) -> bool {
-        self.0.lock().sites.get(site).is_some_and(|state| state.is_too_old_to_pair)
+    /// Whether the site has last named a release that gets no settings. False for a site that this node hasn't heard.
+    pub fn is_too_old(&self, site: &SiteId) -> bool {
+        self.0.lock().sites.get(site).is_some_and(|state| api::status::is_too_old(&state.software))
     }
 
     /// Footage has arrived. For forwarding hosts the time is remembered.
@@ -420,12 +415,6 @@ impl SiteRegistry {
     pub fn set_restore_progress(&self, site: &SiteId, report: RestoreProgress) {
         if let Some(state) = self.0.lock().sites.get_mut(site) {
             state.restoring = Some(report);
-        }
-    }
-
-    pub fn set_unrestorable_ledgers(&self, site: &SiteId, count: u64) {
-        if let Some(state) = self.0.lock().sites.get_mut(site) {
-            state.unrestorable_ledgers = count;
         }
     }
 
@@ -458,22 +447,12 @@ impl SiteState {
 
     fn take_names(&mut self, hello: &Hello) {
         self.software.clone_from(&hello.software);
-        self.is_too_old_to_pair = hello.partner_key.is_empty();
         self.names = hello.cameras.iter().map(|camera| (camera.id.clone(), camera.name.clone())).collect();
     }
 
-    fn note_backlog(&mut self, now: UnixMicros, reported: &proto::Outlook, streams: usize) {
-        // Earlier versions also count what waits for a window, and segments that have just ended.
-        let of_earlier = || match self.unacked > 2 * streams as u64 {
-            _ if self.has_scheduled_streams => None,
-            is_behind => Some(if is_behind { reported.backlog_bytes } else { 0 }),
-        };
-        // The trend needs no unit.
-        let counted_here =
-            self.missing_segments.map(|count| if count > 2 * streams as u64 { count } else { 0 });
-        let size = counted_here.or(reported.live_backlog_bytes).or_else(of_earlier);
+    fn note_backlog(&mut self, now: UnixMicros, reported: &proto::Outlook) {
         let is_expected = reported.limited_by_plan || self.line.is_some_and(|line| line.is_thin());
-        self.backlog.observe(now, size.filter(|_| !is_expected));
+        self.backlog.observe(now, reported.live_backlog_bytes.filter(|_| !is_expected));
     }
 
     /// Updates the clock offset, and logs when the clock becomes wrong or right again.

@@ -58,7 +58,6 @@ impl From<SiteState> for SiteLink {
             cameras: streams.collect(),
             twins: twins.map(Vec::from),
             restoring: site.restoring,
-            unrestorable_ledgers: site.unrestorable_ledgers,
             connected: site.connected,
             since_us: site.since_us,
             address: site.address,

@@ -109,8 +109,8 @@ fn sentences(delaying: Vec<&SiteId>, untold: BTreeSet<&SiteId>) -> Vec<String> {
     });
     let untold = named(untold).map(|sites| {
         format!(
-            "{sites} can't be told of the hub's latest settings: an agent of 0.4.0 or earlier goes on to shorten its retention \
-             unless its site.toml states one, and a later agent keeps its footage"
+            "{sites} can't be told of the hub's latest settings: an agent keeps its footage meanwhile, unless it is too old to get \
+             settings"
         )
     });
     delaying.into_iter().chain(untold).collect()

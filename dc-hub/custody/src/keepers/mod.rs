@@ -43,7 +43,7 @@ use cluster::{NodeContext, boot};
 use control_log::ControlLog;
 use decide::NodeId;
 use decide::control::losses::{DiskReport, ForgottenTime};
-use decide::control::{ControlCommand, ControlState, FootagePeriod, LogFormat, SiteRecord};
+use decide::control::{ControlCommand, ControlState, FootagePeriod, SiteRecord};
 use decide::moves::KeeperWatch;
 use parking_lot::Mutex;
 use sender::UplinkStatus;
@@ -248,15 +248,6 @@ impl Keepers {
     pub async fn why_store_is_unsound(&self) -> Option<String> {
         self.log.state().store()?;
         self.storage.why_unsound().await
-    }
-
-    /// Whether every node tells the ledgers of cards from those of recorders.
-    pub fn all_know_cards(&self) -> bool {
-        self.log.state().format() >= LogFormat::PAIRS || self.log.do_all_members_read(LogFormat::PAIRS)
-    }
-
-    pub fn all_know_pruning(&self) -> bool {
-        self.log.state().format() >= LogFormat::PRUNING || self.log.do_all_members_read(LogFormat::PRUNING)
     }
 
     /// The times of which other nodes that are up have footage of a site.

@@ -146,8 +146,7 @@ pub(super) fn asked_retention(site: &SiteId, keep: &SiteKeep) -> SiteRetention {
     SiteRetention { cameras: cameras.collect(), other_cameras: limits(keep.others) }
 }
 
-/// What a site has last said that it delays. A removed site reports no more, so that counts until it is due: an agent of
-/// 0.4.0 or earlier needs no permit, and applies it then.
+/// What a site has last said that it delays. A removed site reports no more, so that counts until it is due.
 pub fn delayed_settings<'a>(
     state: &'a ControlState,
     site: &SiteId,

@@ -140,7 +140,7 @@ impl KeyRelease {
         std::future::pending().await
     }
 
-    /// Succeeds if the site is of release 0.4.0 or earlier.
+    /// Returns only with an error.
     async fn exchange(&self, recorder: &Recorder, connection: &Connection) -> Result<()> {
         let (site, mut request) = (&recorder.certificate.site, None::<KeyRequest>);
         let (mut records, mut configs) = (self.record.subscribe(), self.keys.node.config.changes());
@@ -160,7 +160,6 @@ impl KeyRelease {
             tokio::select! {
                 response = call(connection, &offer) => match response? {
                     Response::Keys(new) => request = Some(new),
-                    other if other.is_not_understood() => return Ok(()),
                     _ => bail!("the site gave an unexpected answer"),
                 },
                 () = change => {}

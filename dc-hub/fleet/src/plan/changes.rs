@@ -11,7 +11,6 @@ use axum::{Extension, Json};
 use cluster::NodeContext;
 use cluster::config::RunningConfig;
 use cluster::sharing::{self, ShareError};
-use cluster::sites::SiteRegistry;
 use control_log::ControlLog;
 use custody::retention::after_the_wait;
 use custody::retention::at_sites::Knowledge;
@@ -29,7 +28,7 @@ use wire::text::excerpt;
 use super::cameras::Author;
 use super::draft::Planned;
 use super::protection::NodeAddresses;
-use super::{deletion, names, partners, release, unrecorded};
+use super::{deletion, names, old_sites, release, unrecorded};
 
 /// Changes that the audit log names one by one.
 const AUDITED_MAX: usize = 10;
@@ -42,8 +41,6 @@ pub struct Surroundings {
     pub pairs: Box<dyn Fn() -> Vec<Pair> + Send + Sync>,
     /// Sites with a camera whose address their standby may not connect to.
     pub forbidden: Box<dyn Fn() -> BTreeSet<SiteId> + Send + Sync>,
-    /// What the sites have said of themselves to this node.
-    pub sites: Arc<SiteRegistry>,
     pub config: RunningConfig,
 }
 
@@ -122,7 +119,8 @@ impl FleetApi {
                 "this node has no contact with a majority of the hub, so it can't tell that nothing changes";
             return Err(ApiError::new(ErrorKind::NotDecided, detail));
         }
-        partners::check_versions(&state, &planned, |site| self.hub.sites.is_too_old_to_pair(site))
+        let links = self.links();
+        old_sites::check(&state, &planned, |site| links.get(site).is_some_and(SiteLink::is_too_old))
             .map_err(refused)?;
         unrecorded::mark(&state, &mut planned, wire::clock::wall());
         self.name_deletions(&state, &mut planned).await?;

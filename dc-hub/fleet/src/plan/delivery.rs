@@ -1,7 +1,7 @@
 //! Whether a site has what the hub has set for it. Pure.
 
 use api::fleet::{DeliveryState, SiteDelivery};
-use api::status::human;
+use api::status::{SiteLink, TOO_OLD, human};
 use custody::retention::at_sites::reported_exceptions;
 use decide::control::ControlState;
 
@@ -12,8 +12,19 @@ use super::present::Present;
 #[derive(Clone, Copy)]
 pub(super) struct Contact {
     pub(super) is_site_connected: bool,
+    pub(super) is_site_too_old: bool,
     /// Without a majority, its copy of the log may lack later changes.
     pub(super) has_majority: bool,
+}
+
+impl Contact {
+    pub(super) fn new(link: Option<&SiteLink>, has_majority: bool) -> Self {
+        Self {
+            is_site_connected: link.is_some_and(|link| link.connected),
+            is_site_too_old: link.is_some_and(SiteLink::is_too_old),
+            has_majority,
+        }
+    }
 }
 
 pub(super) fn delivery(state: &ControlState, site: &Present, contact: Contact) -> SiteDelivery {
@@ -52,6 +63,8 @@ pub(super) fn waits_for(state: &ControlState, site: &Present, contact: Contact) 
         "it is out of service".to_owned()
     } else if let Some(lost) = lost_passwords(state, site) {
         lost
+    } else if contact.is_site_too_old {
+        TOO_OLD.to_owned()
     } else if !contact.is_site_connected {
         "it is not connected".to_owned()
     } else if let Some(why) = stalled {
@@ -62,8 +75,6 @@ pub(super) fn waits_for(state: &ControlState, site: &Present, contact: Contact) 
         catalog::Rejection::TooManyCameras(catalog::CAMERAS_MAX).to_string()
     } else if waiting > 0 {
         format!("it has yet to apply the changes of {}", human::count(waiting, "camera"))
-    } else if report.is_none() {
-        "it hasn't confirmed its settings: if that lasts, it runs a version that takes none".to_owned()
     } else {
         "it hasn't confirmed its latest settings".to_owned()
     })

@@ -169,10 +169,9 @@ async fn get_fleet_status(
 
 fn fleet_status(api: &FleetApi, caller: &Caller) -> FleetStatus {
     let (state, links, has_majority) = (api.log.state(), api.links(), api.has_majority());
-    let sites = present::sites(&state).filter(|site| caller.may(Right::View, &site.id)).map(|site| {
-        let is_site_connected = links.get(&site.id).is_some_and(|link| link.connected);
-        delivery(&state, &site, Contact { is_site_connected, has_majority })
-    });
+    let sites = present::sites(&state)
+        .filter(|site| caller.may(Right::View, &site.id))
+        .map(|site| delivery(&state, &site, Contact::new(links.get(&site.id), has_majority)));
     let sight = Sight { links: &links, has_majority, forbidden: api.forbidden(), now: wire::clock::wall() };
     let mut next_steps = steps::rollout(&state, &sight).next_steps;
     next_steps.retain(|site, _| SiteId::new(site).is_ok_and(|site| caller.may(Right::View, &site)));
@@ -195,7 +194,6 @@ async fn get_site_settings(
     let ignores = site.plan().ignore_profiles;
     let profiles = state.fleet().profiles().iter().filter(|one| !ignores && one.matches(&site.labels));
     let links = api.links();
-    let is_site_connected = links.get(&site.id).is_some_and(|link| link.connected);
     let configured = api.configured_retention(&state);
     let known = Knowledge { state: &state, links: &links, configured, now: wire::clock::wall() };
     let mut combined = site.settings();
@@ -207,7 +205,7 @@ async fn get_site_settings(
         combined: shown(&combined),
         applied: applied::settings(&site, &known),
         profiles: profiles.map(|profile| profile.name.clone()).collect(),
-        delivery: delivery(&state, &site, Contact { is_site_connected, has_majority: api.has_majority() }),
+        delivery: delivery(&state, &site, Contact::new(links.get(&site.id), api.has_majority())),
     }))
 }
 

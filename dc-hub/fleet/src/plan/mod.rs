@@ -16,6 +16,7 @@ mod findings;
 pub mod http;
 mod names;
 pub mod newcomers;
+mod old_sites;
 mod partners;
 mod passwords;
 mod present;

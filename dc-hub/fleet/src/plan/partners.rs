@@ -145,23 +145,6 @@ pub(super) fn check_counts(state: &ControlState, planned: &Planned) -> Result<()
     errors.check()
 }
 
-/// Refuses a new pair with a machine whose version can't be one.
-pub(super) fn check_versions(
-    state: &ControlState,
-    planned: &Planned,
-    is_too_old: impl Fn(&SiteId) -> bool,
-) -> Result<(), String> {
-    let mut errors = Errors::default();
-    for (site, partner) in new_pairs(state, planned) {
-        for old in [site, partner].into_iter().filter(|one| is_too_old(one)) {
-            let what =
-                format!("partner: site {old} runs a version that can't be one of a pair: update it first");
-            errors.add(&format!("site {site}"), what);
-        }
-    }
-    errors.check()
-}
-
 fn partner_after(change: &SiteChange) -> Option<&PartnerSettings> {
     change.plan.as_ref()?.resolved.partner.as_ref()
 }
@@ -174,7 +157,7 @@ fn changed<'a>(state: &'a ControlState, planned: &'a Planned) -> impl Iterator<I
 }
 
 /// Each site with its partner.
-fn new_pairs<'a>(
+pub(super) fn new_pairs<'a>(
     state: &'a ControlState,
     planned: &'a Planned,
 ) -> impl Iterator<Item = (&'a SiteId, &'a SiteId)> {

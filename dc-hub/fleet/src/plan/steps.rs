@@ -66,8 +66,7 @@ impl Steps<'_> {
             return Some((SetUpStep::CorrectCameras, why.to_string()));
         }
         if site.count_waiting_cameras() > 0 {
-            let is_site_connected = self.sight.links.get(&site.id).is_some_and(|link| link.connected);
-            let contact = Contact { is_site_connected, has_majority: self.sight.has_majority };
+            let contact = Contact::new(self.sight.links.get(&site.id), self.sight.has_majority);
             return Some((
                 SetUpStep::WaitForCameras,
                 waits_for(self.state, site, contact).unwrap_or_default(),

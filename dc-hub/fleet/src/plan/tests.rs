@@ -154,7 +154,12 @@ impl Hub {
     }
 
     fn delivery(&self, site: &str) -> DeliveryState {
-        delivery(&self.state, &self.site(site), Contact { is_site_connected: true, has_majority: true }).state
+        delivery(
+            &self.state,
+            &self.site(site),
+            Contact { is_site_connected: true, is_site_too_old: false, has_majority: true },
+        )
+        .state
     }
 }
 
@@ -392,7 +397,7 @@ fn a_site_has_its_settings_when_it_reports_their_revision() {
     let report = SettingsReport { revision, exceptions: Vec::new() };
     hub.command(&ControlCommand::Fleet(Box::new(FleetCommand::Report { site: id("b"), report }))).unwrap();
     assert_eq!(hub.delivery("b"), DeliveryState::Applied);
-    let cut_off = Contact { is_site_connected: true, has_majority: false };
+    let cut_off = Contact { is_site_connected: true, is_site_too_old: false, has_majority: false };
     assert_eq!(delivery(&hub.state, &hub.site("b"), cut_off).state, DeliveryState::Waiting);
 }
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::{CameraSettings, CatalogChange, CatalogMirror, MirrorCommand};
+use api::status::TOO_OLD;
+use catalog::{CatalogChange, CatalogMirror, MirrorCommand};
 use decide::control::CommandRefusal;
 use provision::messages::{Request, Response};
 use provision::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
@@ -19,7 +20,6 @@ use super::mirrors::CatalogMirrors;
 const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(15);
 /// Less than the minute after which clients and proxies give up.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(45);
-const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this a change is reported as waiting.
 const OUTCOME_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -42,6 +42,7 @@ impl HubProvisioner {
             );
             return Err(ApiError::new(ErrorKind::UnknownSite, detail));
         }
+        self.check_release(site)?;
         let mirror = timeout(FIRST_REPORT_TIMEOUT, self.mirrors.wait_for(site, |_| true)).await;
         let mirror = mirror
             .map_err(|_| unavailable(site, "has not reported its cameras yet: check that its agent runs"))?;
@@ -50,6 +51,7 @@ impl HubProvisioner {
 
     /// Asks again if the site reconnects meanwhile.
     async fn ask_site(&self, site: &SiteId, request: Request) -> Result<Response, ApiError> {
+        self.check_release(site)?;
         while let Some(connection) = self.links.connection(site).await {
             match call(&connection, &request).await {
                 Ok(response) => return Ok(response),
@@ -65,25 +67,17 @@ impl HubProvisioner {
         Err(unavailable(site, "is not connected: try again when it is back"))
     }
 
-    /// An earlier site would ignore the transport, or fail to read the change. That for an offline site is accepted.
-    async fn check_is_readable(&self, site: &SiteId, change: &CatalogChange) -> Result<(), ApiError> {
-        if !change.settings().any(CameraSettings::uses_multicast) {
-            return Ok(());
+    /// Refuses a site that is too old. It could misread a request, and the hub's copy of its cameras isn't kept up to date.
+    fn check_release(&self, site: &SiteId) -> Result<(), ApiError> {
+        if self.links.is_too_old(site) {
+            return Err(ApiError::new(ErrorKind::Refused, format!("site {site}: {TOO_OLD}")));
         }
-        // Sites know this request since they know the transport.
-        let request = Request::Multicast { camera: String::new(), stream: None };
-        match timeout(VERSION_TIMEOUT, self.ask_site(site, request)).await {
-            Ok(Ok(response)) if response.is_not_understood() => Err(ApiError::new(
-                ErrorKind::Refused,
-                format!("the agent of site {site} is too old for multicast: update it first"),
-            )),
-            _ => Ok(()),
-        }
+        Ok(())
     }
 
     async fn submit_change(&self, site: &SiteId, change: CatalogChange) -> Result<SubmitOutcome, ApiError> {
         let id = change.id;
-        self.check_is_readable(site, &change).await?;
+        self.check_release(site)?;
         match self.mirrors.propose(site, MirrorCommand::Submit(change)).await {
             Ok(Ok(())) => {}
             Ok(Err(CommandRefusal::Cameras(rejection))) => return Err(rejection_error(rejection)),
@@ -113,13 +107,7 @@ impl Provisioner for HubProvisioner {
         let late = move |_| {
             ApiError::new(ErrorKind::SiteTimeout, format!("site {site} didn't answer in time: try again"))
         };
-        let asking = async move {
-            if let Request::Preview(change) = &request {
-                self.check_is_readable(site, change).await?;
-            }
-            self.ask_site(site, request).await
-        };
-        Box::pin(async move { timeout(ANSWER_TIMEOUT, asking).await.map_err(late)? })
+        Box::pin(async move { timeout(ANSWER_TIMEOUT, self.ask_site(site, request)).await.map_err(late)? })
     }
 
     fn submit<'a>(&'a self, site: &'a SiteId, change: CatalogChange) -> ProvisionFuture<'a, SubmitOutcome> {

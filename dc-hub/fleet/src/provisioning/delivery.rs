@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
-use catalog::{CameraSettings, Catalog, CatalogMirror, MirrorCommand};
+use catalog::{Catalog, CatalogMirror, MirrorCommand};
 use provision::messages::{Request, Response, catalog_digest};
 use quinn::Connection;
 use wire::SiteId;
@@ -63,13 +63,7 @@ impl Delivery<'_> {
             let response = match mirror.waiting.first() {
                 Some(change) => {
                     settings::send_ahead(&self.mirrors.log, self.site, self.connection).await?;
-                    let response = call(self.connection, &Request::Apply(change.clone())).await?;
-                    match response.is_not_understood()
-                        && change.settings().any(CameraSettings::uses_multicast)
-                    {
-                        true => Response::Failed("its agent is too old for multicast: update it".to_owned()),
-                        false => response,
-                    }
+                    call(self.connection, &Request::Apply(change.clone())).await?
                 }
                 None => tokio::select! {
                     response = self.describe(&mirror, true) => response?,

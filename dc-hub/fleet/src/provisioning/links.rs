@@ -22,6 +22,8 @@ struct SiteLinks {
     /// Oldest first. The downlink limits their number.
     open: Vec<Connection>,
     last_closed: Option<Instant>,
+    /// As of its newest connection.
+    is_too_old: bool,
 }
 
 pub struct Link {
@@ -41,9 +43,17 @@ impl Drop for Link {
 }
 
 impl Links {
-    pub(super) fn add(self: &Arc<Self>, site: &SiteId, connection: &Connection) -> Link {
-        self.0.send_modify(|sites| sites.entry(site.clone()).or_default().open.push(connection.clone()));
+    pub(super) fn add(self: &Arc<Self>, site: &SiteId, connection: &Connection, is_too_old: bool) -> Link {
+        self.0.send_modify(|sites| {
+            let site = sites.entry(site.clone()).or_default();
+            site.open.push(connection.clone());
+            site.is_too_old = is_too_old;
+        });
         Link { links: self.clone(), site: site.clone(), connection: connection.stable_id() }
+    }
+
+    pub(super) fn is_too_old(&self, site: &SiteId) -> bool {
+        self.0.borrow().get(site).is_some_and(|site| site.is_too_old)
     }
 
     pub(super) fn is_connected(&self, site: &SiteId) -> bool {

@@ -3,6 +3,8 @@
 //! A change goes into the control log. The node that has the site's session delivers it and logs the outcome, so
 //! it doesn't matter which node took the request, or whether that node survives. Searches and trials change
 //! nothing and go straight to the site, which has a connection to every node.
+//!
+//! A site that is [too old](::api::status::is_too_old) is sent nothing from here. What is set for it waits in the log for its update.
 
 mod api;
 mod delivery;
@@ -63,8 +65,8 @@ impl ProvisioningService {
     }
 
     /// Requests may use the connection until the result is dropped.
-    pub fn link(&self, site: &SiteId, connection: &Connection) -> Link {
-        self.links.add(site, connection)
+    pub fn link(&self, site: &SiteId, connection: &Connection, is_too_old: bool) -> Link {
+        self.links.add(site, connection, is_too_old)
     }
 
     /// Call it before a session takes footage. A new machine would send what must stay at the site until it has its settings.
@@ -80,10 +82,16 @@ impl ProvisioningService {
     }
 
     /// Delivers changes and collects audit records over a session's connection. Never returns: replication goes on whatever fails here.
-    pub async fn serve_session(self: Arc<Self>, site: SiteId, connection: Connection) -> anyhow::Result<()> {
-        let _link = self.link(&site, &connection);
+    pub async fn serve_session(
+        self: Arc<Self>,
+        site: SiteId,
+        connection: Connection,
+        is_too_old: bool,
+    ) -> anyhow::Result<()> {
+        let _link = self.link(&site, &connection, is_too_old);
         if let (Some(mirrors), Some(settings), Some(records)) =
             (self.mirrors.get(), self.settings.get(), self.records.get())
+            && !is_too_old
         {
             tokio::join!(
                 delivery::run(mirrors, &site, &connection),

@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
-use catalog::SiteHours;
 use catalog::keep::SiteKeep;
-use catalog::settings::{ExceptionReason, SettingException, SettingsReport, SiteSettings};
+use catalog::settings::{ExceptionReason, SettingException, SettingsReport};
 use catalog::settings_check::EXCEPTIONS_MAX;
 use control_log::ControlLog;
 use decide::control::fleet::FleetCommand;
 use decide::control::{ControlCommand, LogFormat};
-use provision::messages::{NOT_UNDERSTOOD, Request, Response, SettingsOffer};
+use provision::messages::{Request, Response, SettingsOffer};
 use quinn::Connection;
 use service::workers::Workers;
 use tokio::sync::watch;
@@ -27,12 +26,6 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The key of the exception that stands for all settings of a site.
 const ALL_KEYS: &str = "settings";
-/// The key of the exception that stands for the settings about events and motion.
-const EVENT_KEYS: &str = "events";
-/// The same for the settings that release 4acab18f lacks.
-const TUNING_KEYS: &str = "camera_keys";
-const NO_EVENTS: &str =
-    "its agent knows neither motion nor replicate = \"events\", and sends those streams live: update it";
 
 #[derive(Clone)]
 pub(super) struct SettingsDelivery {
@@ -94,18 +87,6 @@ impl SettingsDelivery {
             Response::Settings(report) if Some(&report) != offer.known.as_ref() => {
                 self.report(site, report).await
             }
-            Response::Failed(why) if why == NOT_UNDERSTOOD => {
-                let mut report = SettingsReport::default();
-                if offer.settings != SiteSettings::default() {
-                    report = with_failure(report, "its agent takes no settings from the hub: update it");
-                }
-                if Some(&report) != offer.known.as_ref() {
-                    return self.report(site, report).await;
-                }
-                // An updated agent comes with a new connection.
-                self.until_other_than(site, Some(&offer)).await;
-                Ok(())
-            }
             Response::Failed(why) => {
                 let report = with_failure(offer.known.clone().unwrap_or_default(), &why);
                 if Some(&report) != offer.known.as_ref() {
@@ -139,49 +120,8 @@ impl SettingsDelivery {
     }
 }
 
-/// A site of an earlier release refuses settings that it doesn't know. It gets the others, and its report says so.
 async fn send(connection: &Connection, offer: &SettingsOffer) -> anyhow::Result<Response> {
-    offer_until_understood(offer.clone(), |offer| async move {
-        anyhow::Ok(call(connection, &Request::Settings(Box::new(offer))).await?)
-    })
-    .await
-}
-
-async fn offer_until_understood<F: Future<Output = anyhow::Result<Response>>>(
-    mut offer: SettingsOffer,
-    ask: impl Fn(SettingsOffer) -> F,
-) -> anyhow::Result<Response> {
-    let mut left_out: Vec<(&str, String)> = Vec::new();
-    loop {
-        let (response, tuning) = (ask(offer.clone()).await?, offer.settings.tuning_keys());
-        if let Response::Settings(report) = response {
-            let report = left_out.iter().fold(report, |report, (key, why)| with_exception(report, key, why));
-            return Ok(Response::Settings(report));
-        } else if response.is_not_understood()
-            && let Some(is_on) = offer.settings.encrypt.take()
-        {
-            left_out.extend(is_on.then(|| ("encrypt", "its agent can't encrypt: update it".to_owned())));
-        } else if response.is_not_understood() && !SiteHours::of(&offer.settings).is_unstated() {
-            left_out.push((
-                "hours",
-                "its agent knows no hours of recording, and records always: update it".to_owned(),
-            ));
-            offer.settings = offer.settings.without_hours();
-        } else if response.is_not_understood() && !tuning.is_empty() {
-            left_out
-                .push((TUNING_KEYS, format!("its agent is too old for {}: update it", tuning.join(", "))));
-            offer.settings = offer.settings.without_tuning();
-        } else if response.is_not_understood() && offer.settings.uses_events() {
-            left_out.push((EVENT_KEYS, NO_EVENTS.to_owned()));
-            offer.settings = offer.settings.without_events();
-        } else {
-            return Ok(response);
-        }
-        // The site compares its own report with this one.
-        if let Some(known) = &mut offer.known {
-            known.exceptions.retain(|one| left_out.iter().all(|(key, _)| one.key != *key));
-        }
-    }
+    call(connection, &Request::Settings(Box::new(offer.clone()))).await
 }
 
 /// For before a camera is delivered, whose footage may have to stay at the site from its first frame on.
@@ -193,7 +133,7 @@ pub(super) async fn send_ahead(
     let Some(offer) = offer(log, site) else { return Ok(()) };
     // Without a known report the site answers at once.
     match send(connection, &SettingsOffer { known: None, ..offer }).await? {
-        Response::Failed(why) if why != NOT_UNDERSTOOD => bail!(why),
+        Response::Failed(why) => bail!(why),
         _ => Ok(()),
     }
 }
@@ -226,67 +166,14 @@ fn offer(log: &ControlLog, site: &SiteId) -> Option<SettingsOffer> {
     })
 }
 
-fn with_failure(report: SettingsReport, why: &str) -> SettingsReport {
-    with_exception(report, ALL_KEYS, why)
-}
-
-fn with_exception(mut report: SettingsReport, key: &str, why: &str) -> SettingsReport {
-    report.exceptions.retain(|one| one.key != key);
+fn with_failure(mut report: SettingsReport, why: &str) -> SettingsReport {
+    report.exceptions.retain(|one| one.key != ALL_KEYS);
     report.exceptions.truncate(EXCEPTIONS_MAX - 1);
-    let (key, reason) = (key.to_owned(), ExceptionReason::Invalid);
-    report.exceptions.push(SettingException { key, reason, message: excerpt(why), due_us: None });
+    report.exceptions.push(SettingException {
+        key: ALL_KEYS.to_owned(),
+        reason: ExceptionReason::Invalid,
+        message: excerpt(why),
+        due_us: None,
+    });
     report
-}
-
-#[cfg(test)]
-mod tests {
-    use parking_lot::Mutex;
-    use serde_json::json;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn an_earlier_site_gets_what_it_knows_and_its_report_names_the_rest() {
-        let settings = json!({
-            "footage": { "keep_days_max": 9, "motion": true, "card": false },
-            "cameras": { "a": { "motion_sensitivity": "high" } },
-        });
-        let settings: SiteSettings = serde_json::from_value(settings).unwrap();
-        let too_old = "its agent is too old for motion_sensitivity, card: update it";
-        for (unknown, motion, expected) in [
-            (vec![], Some(true), vec![]),
-            (vec!["card", "motion_sensitivity"], Some(true), vec![too_old]),
-            (vec!["card", "motion"], None, vec![too_old, NO_EVENTS]),
-        ] {
-            let (taken, mut known) = (Mutex::new(None), None);
-            let site = |offer: SettingsOffer| {
-                let text = serde_json::to_string(&offer.settings).unwrap();
-                *taken.lock() = Some(offer);
-                std::future::ready(anyhow::Ok(match unknown.iter().any(|key| text.contains(key)) {
-                    true => Response::Failed(NOT_UNDERSTOOD.to_owned()),
-                    false => Response::Settings(SettingsReport::default()),
-                }))
-            };
-            for _ in 0..2 {
-                let offer = SettingsOffer {
-                    revision: 1,
-                    settings: settings.clone(),
-                    known,
-                    inherited: None,
-                    unpermitted: None,
-                    is_only_retention_unpermitted: false,
-                };
-                let Response::Settings(report) = offer_until_understood(offer, &site).await.unwrap() else {
-                    panic!("a site without {unknown:?} has taken nothing");
-                };
-                let messages: Vec<_> = report.exceptions.iter().map(|one| one.message.as_str()).collect();
-                assert_eq!(messages, expected);
-                known = Some(report);
-            }
-            let taken = taken.lock().take().unwrap();
-            let footage = taken.settings.footage;
-            assert_eq!((footage.keep_days_max, footage.motion), (settings.footage.keep_days_max, motion));
-            assert_eq!(taken.known, Some(SettingsReport::default()), "else the site would never wait");
-        }
-    }
 }

@@ -36,7 +36,7 @@ pub(super) struct SiteRecords {
 }
 
 impl SiteRecords {
-    /// Returns when the connection is closed, or at once if the site is of release 0.4.0 or earlier.
+    /// Returns when the connection is closed.
     pub(super) async fn collect(&self, site: &SiteId, connection: &Connection) {
         while let Err(error) = self.follow(site, connection).await
             && connection.close_reason().is_none()
@@ -54,7 +54,6 @@ impl SiteRecords {
             self.late.lock().remove(site);
             let sent = match call(connection, &Request::Audit { stored }).await? {
                 Response::Audit(sent) if sent.records.len() <= RECORDS_MAX => sent,
-                other if other.is_not_understood() => return Ok(()),
                 Response::Failed(why) => bail!(why),
                 _ => bail!("the site gave an unexpected answer"),
             };

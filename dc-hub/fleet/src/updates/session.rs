@@ -22,9 +22,6 @@ const PAUSE: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_secs(3);
 /// For a piece on a slow line, or for a slow machine to check the whole package.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
-/// Up to 0.5.0, a site's answers wait behind all its footage.
-const NO_ANSWER: &str = "the site doesn't answer; if it runs 0.5.0 or earlier and its line is full, set `replicate = \"on_demand\"` \
-                         for it until it is updated";
 /// A site that waits for a place is asked again after this long.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -87,7 +84,8 @@ impl Session<'_> {
     }
 
     async fn pass_over(&self, id: UpdateId) -> anyhow::Result<()> {
-        let detail = "its release is earlier than 0.4.0; install the package at the site once".to_owned();
+        let detail =
+            "its agent takes no updates from the hub; install the package at the site once".to_owned();
         self.conclude(id, SiteResult { outcome: SiteOutcome::TooOld, detail }).await
     }
 
@@ -120,7 +118,7 @@ impl Session<'_> {
                 frame::write(&mut send, &order).await?;
                 reader.next::<UpdateReport>().await
             };
-            let report = timeout(ANSWER_TIMEOUT, exchange).await.context(NO_ANSWER)??;
+            let report = timeout(ANSWER_TIMEOUT, exchange).await.context("the site doesn't answer")??;
             order = self.follow(id, &update, &report.context("the site has closed the stream")?).await?;
         }
     }

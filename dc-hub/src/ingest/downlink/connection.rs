@@ -7,6 +7,7 @@ use anyhow::{Context, bail, ensure};
 use archive::LedgerSender;
 use cluster::issuers::Issuers;
 use cluster::peers::HubPeers;
+use cluster::protocol::footage_refusal;
 use cluster::relay::Relay;
 use enroll::certificate::MachineCertificate;
 use fleet::encryption::Recorder;
@@ -132,9 +133,10 @@ async fn session(
     if let Some(issuers) = issuers {
         issuers.set_enforcing(&CertificateSubject::Site(shown.site.clone()), hello.checks_issuers);
     }
+    let is_too_old = api::status::is_too_old(&hello.software);
     if hello.purpose() == proto::Purpose::Beats {
         let is_accepted = downlink.intake.refusal(&shown, &hello).is_none();
-        let _link = is_accepted.then(|| downlink.provisioning.link(&shown.site, connection));
+        let _link = is_accepted.then(|| downlink.provisioning.link(&shown.site, connection, is_too_old));
         let _modules = (is_accepted && hello.has_modules).then(|| {
             let serving = downlink.intake.clone().serve_modules(shown.site.clone(), connection.clone());
             AbortOnDropHandle::new(tokio::spawn(serving))
@@ -142,6 +144,10 @@ async fn session(
         return serve_heartbeat_connection(downlink, shown, send, reader, hello).await;
     }
     if let Some(refusal) = refusal(&downlink, &shown, &hello) {
+        return refuse(&mut send, refusal).await;
+    }
+    if let Some(refusal) = footage_refusal(&hello) {
+        downlink.sites.note_refusal(&shown.site, &hello, &refusal.detail);
         return refuse(&mut send, refusal).await;
     }
     // When a crowd reconnects, its heartbeats come before its footage.
@@ -170,14 +176,13 @@ async fn session(
         sender: LedgerSender::agent(site),
         origin: speaker.origin(),
         copies_of: None,
-        kind: Peer::site(&hello),
-        knows_cards: hello.knows_cards,
-        knows_pruning: hello.knows_pruning,
+        kind: Peer::Site,
         disk: hello.disk.as_ref().and_then(DiskContents::from_proto),
     };
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let peer = served.peer.clone();
-    served.tasks.spawn(peer.downlink.provisioning.clone().serve_session(site.clone(), connection.clone()));
+    let provisioning = peer.downlink.provisioning.clone();
+    served.tasks.spawn(provisioning.serve_session(site.clone(), connection.clone(), is_too_old));
     if let Some(updates) = peer.downlink.updates.clone() {
         served.tasks.spawn(updates.serve_session(site.clone(), connection.clone(), hello.takes_updates));
     }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use archive::LedgerSender;
 use bytes::Bytes;
+use cluster::protocol::{footage_refusal, protocol_refusal};
 use parking_lot::Mutex;
 use wire::session::hub::Peer;
 use wire::transport::{CertificateSubject, explain, peer_subject};
@@ -130,9 +131,8 @@ async fn session(
     };
     let origin = OriginId::from_bytes(&hello.origin).context("its run")?;
     // A site's machine deletes what is acknowledged. A node keeps it until it is in the store.
-    let kind = if matches!(holder, CertificateSubject::Hub(_)) { Peer::Node } else { Peer::site(&hello) };
-    let (knows_cards, knows_pruning) = (hello.knows_cards, hello.knows_pruning);
-    let who = SessionSender { sender: by, origin, copies_of, kind, knows_cards, knows_pruning, disk: None };
+    let kind = if matches!(holder, CertificateSubject::Hub(_)) { Peer::Node } else { Peer::Site };
+    let who = SessionSender { sender: by, origin, copies_of, kind, disk: None };
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let (peer, holder) = (served.peer.clone(), holder.clone());
     served.tasks.spawn(async move {
@@ -159,7 +159,7 @@ fn refusal(
     let refuse = |code: proto::RefuseCode, detail: String| {
         Some(proto::Refuse { code: code.into(), detail, ledger: None })
     };
-    if let Some(refusal) = cluster::protocol::protocol_refusal(hello) {
+    if let Some(refusal) = protocol_refusal(hello).or_else(|| footage_refusal(hello)) {
         return Some(refusal);
     }
     if let Err(why) = check_permission(downlink, site, (holder, issued), hello.purpose()) {

@@ -8,7 +8,6 @@ use takeover::heartbeats;
 use wire::{SiteId, frame, proto};
 
 use super::Downlink;
-use super::pruned::hub_knows_pruning;
 
 /// Timeout of the hello message.
 pub(super) const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,11 +36,12 @@ pub(super) fn welcome(
         doubted_us,
         wants_restored: downlink.keepers.as_ref().is_some_and(Keepers::wants_restored),
         stores_every_s: upload_every.map_or(0, |every| u32::try_from(every.as_secs()).unwrap_or(u32::MAX)),
-        knows_cards: downlink.keepers.as_ref().is_none_or(Keepers::all_know_cards),
+        // A site of the previous release takes an absent one for false, and would withhold footage.
+        knows_cards: true,
+        knows_pruning: true,
         opens_locked: true,
         discards_filler: true,
         takes_compressed: true,
-        knows_pruning: hub_knows_pruning(downlink),
     }
 }
 

@@ -38,11 +38,8 @@ async fn try_answer(
     RecallRequest { recall, mut send, mut reader }: RecallRequest,
 ) -> anyhow::Result<()> {
     let scope = recall.scope();
-    let (archive, knows_cards, knows_pruning) =
-        (peer.downlink.vault.archive(), peer.knows_cards, peer.knows_pruning);
-    let view = RecallView { archive, site: &peer.site, run: peer.origin, scope, knows_cards, knows_pruning };
-    let mut unrestorable = 0;
-    peer.downlink.sites.set_unrestorable_ledgers(&peer.site, unrestorable);
+    let view =
+        RecallView { archive: peer.downlink.vault.archive(), site: &peer.site, run: peer.origin, scope };
     // Subscribe before anything is sent, so that no change is missed.
     let mut events = peer.downlink.events.subscribe(&peer.site);
     let mut recall_sender = RecallSender::default();
@@ -72,13 +69,8 @@ async fn try_answer(
         while let Some(step) = recall_sender.next_step() {
             has_partner |= is_partners(&step.ledger);
             let ledger = step.ledger.clone();
-            if let Some(next) = tell(&view, &mut send, step).await? {
-                recall_sender.skip_to(&ledger, next);
-            } else {
-                recall_sender.give_up(&ledger);
-                unrestorable += 1;
-                peer.downlink.sites.set_unrestorable_ledgers(&peer.site, unrestorable);
-            }
+            let next = tell(&view, &mut send, step).await?;
+            recall_sender.skip_to(&ledger, next);
         }
         frame::write(&mut send, &Recalled { up_to_date: true, ..Default::default() })
             .await
@@ -116,14 +108,10 @@ async fn try_answer(
     }
 }
 
-/// Returns how far the site knows the ledger now, or `None` if it is too old to get past pruned entries.
-async fn tell(
-    view: &RecallView<'_>,
-    send: &mut quinn::SendStream,
-    step: RecallBatch,
-) -> anyhow::Result<Option<Seq>> {
+/// Returns how far the site knows the ledger now.
+async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallBatch) -> anyhow::Result<Seq> {
     let mut next = step.seqs.end;
-    let Some(record) = view.ledger(&step.ledger) else { return Ok(Some(Seq(next))) };
+    let Some(record) = view.ledger(&step.ledger) else { return Ok(Seq(next)) };
     // A site applies the latest description to the entries that follow, so a long list of ranges can be told step by step.
     let is_long = record.present_ranges.len() + record.gone_ranges.len() + record.elsewhere().range_count()
         > MESSAGE_RANGES_MAX;
@@ -142,7 +130,6 @@ async fn tell(
     for batch in packed.await.context("read entries")?? {
         let message = match batch {
             Batch::Entries(entries) => Recalled { entries: Some(entries), ..Default::default() },
-            Batch::Pruned(_) if !view.knows_pruning => return Ok(None),
             Batch::Pruned(pruned) => {
                 next = next.max(pruned.next);
                 Recalled { pruned: Some(pruned), ..Default::default() }
@@ -150,7 +137,7 @@ async fn tell(
         };
         frame::write(send, &message).await.context("tell entries")?;
     }
-    Ok(Some(Seq(next)))
+    Ok(Seq(next))
 }
 
 async fn describe(
@@ -201,8 +188,6 @@ struct RecallView<'a> {
     /// The site's present run. All others have ended.
     run: OriginId,
     scope: RecallScope,
-    knows_cards: bool,
-    knows_pruning: bool,
 }
 
 impl RecallView<'_> {
@@ -219,7 +204,6 @@ impl RecallView<'_> {
 
     fn shows(&self, ledger: &LedgerId, record: &LedgerRecord) -> bool {
         record.site == self.site.as_str()
-            && (self.knows_cards || ledger.origin.kind() == OriginKind::Recorder)
             && match self.scope {
                 RecallScope::Unspecified => false,
                 RecallScope::Standby => !record.is_recorded_by_site(),

@@ -14,7 +14,7 @@ use wire::{OriginId, frame, proto};
 use super::ledgers::Ledgers;
 use super::memory::Window;
 use super::site_connection::SiteConnection;
-use super::{Downlink, control, earlier_backlog, parts, previews};
+use super::{Downlink, control, parts, previews};
 
 /// Stored parts that can wait for the session; more senders have to wait.
 const STORED_QUEUE_SIZE: usize = 1024;
@@ -25,8 +25,6 @@ pub(super) struct SessionSender {
     pub(super) origin: OriginId,
     pub(super) copies_of: Option<String>,
     pub(super) kind: Peer,
-    pub(super) knows_cards: bool,
-    pub(super) knows_pruning: bool,
     pub(super) disk: Option<DiskContents>,
 }
 
@@ -41,7 +39,7 @@ impl Session {
     /// Accepts the session and starts its tasks.
     pub(super) async fn begin(
         downlink: Downlink,
-        SessionSender { sender, origin, copies_of, kind, knows_cards, knows_pruning, disk }: SessionSender,
+        SessionSender { sender, origin, copies_of, kind, disk }: SessionSender,
         connection: &quinn::Connection,
         (mut send, reader): (quinn::SendStream, frame::Reader<quinn::RecvStream>),
         welcome: proto::Welcome,
@@ -57,8 +55,6 @@ impl Session {
             sender,
             copies_of,
             kind,
-            knows_cards,
-            knows_pruning,
             disk,
             origin,
             connection: connection.clone(),
@@ -83,9 +79,6 @@ impl Session {
         );
         tasks.spawn(previews::request(peer.clone()));
         tasks.spawn(super::locked_parts::end_with_new_key(peer.clone()));
-        if kind == Peer::EarlierSite && peer.sender.host.is_none() {
-            tasks.spawn(earlier_backlog::measure(peer.clone()));
-        }
         Ok(Self { peer, tasks })
     }
 

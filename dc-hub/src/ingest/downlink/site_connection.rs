@@ -32,10 +32,6 @@ pub(super) struct SiteConnection {
     pub(super) copies_of: Option<String>,
     /// Decides whether acknowledgements wait for the object store.
     pub(super) kind: Peer,
-    /// Whether it may be told of the ledgers of cards and partners.
-    pub(super) knows_cards: bool,
-    /// Whether the site understands `Recalled.pruned`.
-    pub(super) knows_pruning: bool,
     /// What the site's own agent had when it connected, if it has said so.
     pub(super) disk: Option<DiskContents>,
     pub(super) origin: OriginId,

@@ -82,10 +82,6 @@ impl TunnelDialer for GatewayDialer {
             && site.links.get(&self.gateway).is_some_and(|link| link.passes_replay)
     }
 
-    fn filter_version(&self) -> u32 {
-        self.gateways.site(&self.site).links.get(&self.gateway).map_or(0, |link| link.filter_version)
-    }
-
     fn open(
         &self,
         stream: &StreamId,

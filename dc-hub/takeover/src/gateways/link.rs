@@ -29,7 +29,6 @@ pub struct GatewayLink {
     pub(super) software: String,
     pub(super) sandbox: proto::GatewaySandbox,
     pub(super) passes_replay: bool,
-    pub(super) filter_version: u32,
     pub(super) connection: quinn::Connection,
     /// Bytes received in tunnels.
     pub(super) bytes_in: AtomicU64,
@@ -76,7 +75,6 @@ impl GatewayLink {
             software: excerpt(&hello.software),
             sandbox: hello.sandbox(),
             passes_replay: hello.passes_replay,
-            filter_version: hello.filter_version,
             connection,
             bytes_in: AtomicU64::new(0),
             state: Mutex::new(LinkState { since: clock::wall(), ..LinkState::default() }),

@@ -18,7 +18,7 @@ const TELLING_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct PairingStream<'a> {
     authority: &'a dyn SiteAuthoritySource,
     shown: &'a SiteCertificate,
-    /// Earlier versions can't, and are told nothing.
+    /// A site without a valid partner key can't, and is told nothing.
     can_pair: bool,
     told: Option<proto::Pairings>,
     not_before: Instant,

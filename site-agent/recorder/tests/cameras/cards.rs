@@ -235,10 +235,6 @@ impl TunnelDialer for Filtered {
         self.0.is_some()
     }
 
-    fn filter_version(&self) -> u32 {
-        wire::gateway::FILTER_VERSION
-    }
-
     fn open(
         &self,
         _: &StreamId,

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use crate::common::camera::{CameraServer, url};
 use crate::odd_camera::{OddCamera, Oddity, Script};
-use crate::tunnels::through_filter;
+use crate::tunnels::through;
 use crate::watch::{Watch, contiguous, digests, task, with_password};
 
 /// At 25 a second, they take longer than the first report can.
@@ -19,11 +19,11 @@ const FRAMES_UNTIL_REPORT: usize = 100;
 static PACKETS_IN_POSTS: AtomicUsize = AtomicUsize::new(0);
 
 /// The reports that describe the camera's packets.
-async fn reports(oddity: Option<Oddity>, filter_version: Option<u32>) -> Vec<Vec<u8>> {
+async fn reports(oddity: Option<Oddity>, is_tunneled: bool) -> Vec<Vec<u8>> {
     let script = Script { oddities: oddity.into_iter().collect(), ..Script::default() };
     let camera = OddCamera::start("127.0.0.1", script).await;
     let (direct, port) = (task(camera.url.clone()), camera.url.port().expect("a port"));
-    let tunneled = filter_version.map(|version| through_filter(port, version, false, &direct));
+    let tunneled = is_tunneled.then(|| through(port, false, &direct));
     let mut watch = Watch::start(tunneled.unwrap_or(direct), 16);
     watch.connected().await;
     watch.collect(|got| got.video.len() >= FRAMES_UNTIL_REPORT).await;
@@ -33,17 +33,11 @@ async fn reports(oddity: Option<Oddity>, filter_version: Option<u32>) -> Vec<Vec
 }
 
 #[tokio::test]
-async fn a_camera_gets_reports_on_each_transport_but_not_through_a_gateway_that_would_refuse_them() {
-    let ways = [
-        (None, None),
-        (Some(Oddity::UdpOnly), None),
-        (Some(Oddity::Tls), None),
-        (None, Some(1)),
-        (None, Some(0)),
-    ];
-    let received = join_all(ways.map(|(oddity, version)| reports(oddity, version))).await;
-    for ((oddity, version), reports) in ways.into_iter().zip(received) {
-        assert_eq!(reports.is_empty(), version == Some(0), "{oddity:?}, {version:?}");
+async fn a_camera_gets_reports_on_each_transport_and_through_a_tunnel() {
+    let ways = [(None, false), (Some(Oddity::UdpOnly), false), (Some(Oddity::Tls), false), (None, true)];
+    let received = join_all(ways.map(|(oddity, is_tunneled)| reports(oddity, is_tunneled))).await;
+    for (way @ (oddity, _), reports) in ways.into_iter().zip(received) {
+        assert!(!reports.is_empty(), "{way:?}");
         for report in reports {
             // About sender 1, with nothing lost and one wrap of its sequence numbers.
             assert_eq!(report[8..18], [0, 0, 0, 1, 0, 0, 0, 0, 0, 1], "{oddity:?}");
@@ -104,7 +98,7 @@ async fn a_camera_that_has_rtsp_only_over_http_is_recorded() {
     watch.stop().await;
     contiguous(&digests(&got.video, false), &server.log("cam", "video", 0));
     assert_eq!(PACKETS_IN_POSTS.load(Ordering::Relaxed), 0);
-    let refused = test_stream(through_filter(port, 1, false, &right)).await.unwrap_err();
+    let refused = test_stream(through(port, false, &right)).await.unwrap_err();
     assert!(refused.detail.contains("gateway doesn't carry RTSP over HTTP"), "{refused:?}");
 }
 

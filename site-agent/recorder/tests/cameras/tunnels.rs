@@ -21,7 +21,6 @@ struct LoopbackDialer {
     name: String,
     port: u16,
     allows_plaintext: bool,
-    filter_version: u32,
 }
 
 impl TunnelDialer for LoopbackDialer {
@@ -37,10 +36,6 @@ impl TunnelDialer for LoopbackDialer {
         false
     }
 
-    fn filter_version(&self) -> u32 {
-        self.filter_version
-    }
-
     fn open(&self, _: &StreamId, _: TunnelKind) -> BoxFuture<'static, std::io::Result<Box<dyn ByteStream>>> {
         let connecting = TcpStream::connect(("127.0.0.1", self.port));
         Box::pin(async move { Ok(Box::new(connecting.await?) as Box<dyn ByteStream>) })
@@ -52,16 +47,7 @@ pub(crate) fn through(
     allows_plaintext: bool,
     task: &CameraSessionOptions,
 ) -> CameraSessionOptions {
-    through_filter(port, wire::gateway::FILTER_VERSION, allows_plaintext, task)
-}
-
-pub(crate) fn through_filter(
-    port: u16,
-    filter_version: u32,
-    allows_plaintext: bool,
-    task: &CameraSessionOptions,
-) -> CameraSessionOptions {
-    let dialer = LoopbackDialer { name: port.to_string(), port, allows_plaintext, filter_version };
+    let dialer = LoopbackDialer { name: port.to_string(), port, allows_plaintext };
     CameraSessionOptions { addresses: AllowedAddresses::Tunneled(Arc::new(dialer)), ..task.clone() }
 }
 

@@ -125,7 +125,6 @@ fn waiting(
 struct Scope {
     around_events: BTreeSet<StreamId>,
     owed: OwedEntries,
-    withholds_cards: bool,
 }
 
 /// Sequence numbers of the segments to replicate. May include entries that aren't segments.
@@ -133,7 +132,6 @@ fn wanted(side: PlannerSide, scope: &Scope, ledger: &LedgerId, record: &LedgerRe
     let is_for_events = scope.around_events.contains(&ledger.stream) && record.is_recorded_by_site();
     let kind = ledger.origin.kind();
     match side {
-        PlannerSide::Site if scope.withholds_cards && kind == OriginKind::Card => RangeSet::new(),
         // Most of a partner's copy is never sent.
         PlannerSide::Hub if kind == OriginKind::Partner => record.received(),
         PlannerSide::Site if is_for_events => scope.owed.of(ledger).intersection(&record.unacked()),
@@ -209,8 +207,6 @@ pub struct LinkConditions {
     pub received: ReceivedEntries,
     /// At a site: what is sent of streams that are sent around events.
     pub owed: OwedEntries,
-    /// At a site: see [`crate::UplinkStatus::withholds_cards`].
-    pub withholds_cards: bool,
 }
 
 /// Returns the state of a site's link, or `None` if the site is unknown.
@@ -247,7 +243,6 @@ impl BacklogPlanner {
         let scope = Scope {
             around_events: policies.sent_around_events().cloned().collect(),
             owed: link.owed.clone(),
-            withholds_cards: link.withholds_cards,
         };
         for (segments, is_received) in
             self.backlog.with_backlog(&self.archive, (self.side, site), scope, list)?

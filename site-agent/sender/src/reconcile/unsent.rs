@@ -121,8 +121,7 @@ impl Backlog {
         // If this fails, the revision stays 0 and the next call compares all ledgers.
         let known = std::mem::take(&mut self.revision);
         let before = std::mem::replace(&mut self.scope, scope);
-        let is_same = before.around_events == self.scope.around_events
-            && before.withholds_cards == self.scope.withholds_cards;
+        let is_same = before.around_events == self.scope.around_events;
         let (revision, mut changed) = archive.ledgers_since(if is_same { known } else { 0 });
         let others = self.scope.owed.changed_since(&before.owed);
         changed.extend(others.filter_map(|ledger| Some((ledger.clone(), archive.ledger(ledger)?))));

@@ -65,10 +65,10 @@ impl StoreWorld {
             .keys()
             .filter_map(|ledger| parts.vault.archive().ledger(ledger))
             .any(|record| !record.received().is_empty());
-        self.reach.note_if(has_received && !site.knows_received, State::ToldAsTails);
+        self.reach.note_if(has_received, State::ConnectedBeforeUpload);
         let peer = match self.mutant {
             Some(Mutant::AckOnReceipt) => Peer::Node,
-            _ => Peer::site(&proto::Hello { knows_received: site.knows_received, ..Default::default() }),
+            _ => Peer::Site,
         };
         let ledgers = site.ledgers.iter().map(|(name, ledger)| ledger.summary(name)).collect();
         let session = SiteSession::new(proto::Hello::default(), ledgers, SiteSessionLimits::default());

@@ -53,7 +53,6 @@ pub(super) struct Site {
     pub(super) cameras: Vec<CameraId>,
     pub(super) origin: OriginId,
     pub(super) ledgers: BTreeMap<LedgerId, SiteLedger>,
-    pub(super) knows_received: bool,
     /// The node that it takes for its keeper.
     pub(super) keeper: usize,
     pub(super) uplink: Option<Uplink>,
@@ -154,7 +153,6 @@ impl StoreWorld {
                 cameras: cameras.collect::<Result<_, _>>()?,
                 origin: OriginId([0; 16]),
                 ledgers: BTreeMap::new(),
-                knows_received: site == 0 || fate.coin(),
                 keeper: site % count,
                 uplink: None,
                 holds: BTreeMap::new(),

@@ -148,7 +148,7 @@ pub struct Uplink {
     pub restore: RestoreProgress,
     /// Ledgers that differ from the hub's copy.
     pub quarantined: Vec<String>,
-    /// Ledgers that aren't sent, because the hub is too old to take their pruned entries.
+    /// Always empty.
     #[serde(default)]
     pub withheld: Vec<String>,
     /// Streams that are to be sent around events, and are sent live because no detector works.

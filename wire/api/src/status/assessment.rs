@@ -153,6 +153,11 @@ impl ProblemKind {
                 "These sites lack the fixes and features of later versions.",
                 "Send them the current package with `holdfast update`. `holdfast site list --outdated` lists them.",
             ),
+            Self::SiteTooOld => (
+                Warning,
+                "The site gets no settings and no changes of cameras, not even a longer retention or `never`. The hub doesn't collect its audit records.",
+                "Install the current package as the message says. The site keeps its recordings, and then gets what waits for it.",
+            ),
             Self::NodesOutdated => (
                 Notice,
                 "These nodes lack the fixes of later versions, and new features may wait for them.",

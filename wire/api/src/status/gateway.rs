@@ -29,7 +29,7 @@ pub struct GatewayStatus {
     pub version: String,
     /// A node that it has connected to runs a later version.
     pub outdated: bool,
-    /// Null if it doesn't say, as earlier versions.
+    /// Null if it doesn't say.
     pub sandbox: Option<GatewaySandbox>,
     pub uplink_full: bool,
     /// The recorder is running, but doesn't answer challenges through it.

@@ -299,7 +299,7 @@ pub struct SiteLink {
     /// Since its keeper started.
     pub bytes_in: u64,
     pub restoring: Option<RestoreProgress>,
-    /// Ledgers that the site can't restore, because its agent is too old to take their pruned entries.
+    /// Always 0.
     #[serde(default)]
     pub unrestorable_ledgers: u64,
     pub needs_restore_approval: bool,
@@ -352,7 +352,7 @@ pub struct SiteOutlook {
     /// Likewise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<super::AppliedRetention>,
-    /// Only a hub says it, and not for a site or a keeper of 0.5.0 or earlier.
+    /// Only a hub says it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaying_tokens: Option<super::ReplayingTokens>,
 }

@@ -81,6 +81,7 @@ pub enum ProblemKind {
     PairDoesNotProtect,
     OnlyPartnerRecords,
     MulticastFails,
+    // Only a site of the previous release reports it. Rules for alerts may name it.
     TooOldForPruning,
     NotSigning,
     NodeClockOff,
@@ -115,6 +116,7 @@ pub enum ProblemKind {
     DomainHasMajority,
     HoldSingleCopy,
     HoldLost,
+    SiteTooOld,
     #[serde(other)]
     Other,
 }
@@ -148,7 +150,8 @@ mod tests {
 
     /// Silences and running alerts know a problem by its id, also across an update.
     #[test]
-    fn the_last_kind_of_0_5_0_keeps_its_position() {
+    fn released_kinds_keep_their_positions() {
         assert_eq!(ProblemKind::KeysWithheld as u16, 95);
+        assert_eq!(ProblemKind::HoldLost as u16, 106);
     }
 }

@@ -86,6 +86,7 @@ impl ProblemKind {
             | Self::AlertRulesDiffer
             | Self::ReportFailing
             | Self::SitesOutdated
+            | Self::SiteTooOld
             | Self::NodesOutdated
             | Self::UpdateStopped
             | Self::DeletionSuspended

@@ -1,17 +1,24 @@
-//! Which versions the machines of a hub run. A machine is outdated if a node that is up runs a later version.
+//! Which versions the machines of a hub run. A machine is outdated if a node that is up runs a later version, and too old if
+//! its release is before [`OLDEST_PEER`].
 
 use std::collections::BTreeMap;
 
-use super::hub::{HubStatus, VersionCount};
+use super::hub::{HubStatus, SiteLink, VersionCount};
 use super::human;
 use super::nodes::HubNode;
 use super::problem::{Problem, ProblemKind};
+use crate::updates::UpdateReadiness;
+
+/// The oldest release that this one works with. A site of an earlier one can only send footage and get its update.
+pub const OLDEST_PEER: &str = "0.6.0";
+/// Why a site that [is too old](is_too_old) doesn't get or do something.
+pub const TOO_OLD: &str = "its agent is too old for this hub: update it, as `holdfast status` says";
 
 const VERSION_BYTES_MAX: usize = 40;
 /// A problem names this many machines, and counts the rest.
 const NAMED_MAX: usize = 5;
 
-/// The version at the end of a text such as `holdfast site-agent 0.1.0`, if there is one.
+/// The version at the end of a text such as `holdfast site-agent 0.6.0`, if there is one.
 pub fn version_in(software: &str) -> Option<&str> {
     let is_plain =
         |word: &str| word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-+".contains(&byte));
@@ -22,6 +29,18 @@ pub fn version_in(software: &str) -> Option<&str> {
 /// Compares like the version. What isn't a version is older than any.
 pub fn release_numbers(version: &str) -> Vec<u64> {
     version.split(['.', '-', '+']).map_while(|number| number.parse().ok()).take(3).collect()
+}
+
+/// Whether a text such as `holdfast site-agent 0.6.0` names a release before [`OLDEST_PEER`]. One without a version doesn't.
+pub fn is_too_old(software: &str) -> bool {
+    version_in(software).is_some_and(|version| release_numbers(version) < release_numbers(OLDEST_PEER))
+}
+
+impl SiteLink {
+    /// Whether the site has last named a release before [`OLDEST_PEER`].
+    pub fn is_too_old(&self) -> bool {
+        is_too_old(&self.software)
+    }
 }
 
 impl HubNode {
@@ -57,14 +76,30 @@ impl HubStatus {
     }
 
     /// One problem for all outdated sites and one for all such nodes, since an update leaves all behind at once.
+    /// A site that is too old has a problem of its own instead.
     pub(super) fn version_problems(&self) -> impl Iterator<Item = Problem> {
-        let sites = self.sites.iter().filter(|(_, link)| link.outdated);
+        let too_old = self.sites.iter().filter(|(_, link)| link.is_too_old());
+        let too_old = too_old.map(|(name, link)| too_old_problem(name, link));
+        let sites = self.sites.iter().filter(|(_, link)| link.outdated && !link.is_too_old());
         let sites = sites.map(|(name, link)| format!("{name} ({})", link.version.as_deref().unwrap_or("?")));
         let nodes = self.nodes.iter().filter(|node| node.outdated);
         let nodes = nodes.map(|node| format!("{} ({})", node.name, node.version().unwrap_or("?")));
         let nodes = outdated(ProblemKind::NodesOutdated, "node", &Vec::from_iter(nodes));
-        nodes.into_iter().chain(outdated(ProblemKind::SitesOutdated, "site", &Vec::from_iter(sites)))
+        nodes
+            .into_iter()
+            .chain(outdated(ProblemKind::SitesOutdated, "site", &Vec::from_iter(sites)))
+            .chain(too_old)
     }
+}
+
+/// The problem doesn't name the site's version, since the first three releases all call themselves 0.1.0.
+fn too_old_problem(site: &str, link: &SiteLink) -> Problem {
+    let what = format!("site {site} runs a release before {OLDEST_PEER}");
+    let how = match link.outlook.updates {
+        Some(UpdateReadiness::Ready) => format!("update it with `holdfast update PACKAGE --site {site}`"),
+        _ => "update it with `apt install ./PACKAGE` at the site".to_owned(),
+    };
+    Problem::about(ProblemKind::SiteTooOld, site, what, &how)
 }
 
 fn outdated(kind: ProblemKind, noun: &str, machines: &[String]) -> Option<Problem> {

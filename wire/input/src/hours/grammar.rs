@@ -12,7 +12,7 @@ const NOON: u16 = 12 * HOUR;
 pub(super) struct Parsed {
     pub(super) periods: Vec<Period>,
     pub(super) is_inverse: bool,
-    /// Whether release 0.5.0 refuses the text as hours of recording. Every form that is added must set this.
+    /// Whether the text has a form that is written out before it is stored. Every form that is added must set this.
     pub(super) is_newer_spelling: bool,
     pub(super) doubts: Vec<String>,
 }

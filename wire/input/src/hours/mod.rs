@@ -26,7 +26,7 @@ pub struct WrittenHours {
     pub hours: Hours,
     /// The periods that the text names, or with `except`, those that it leaves.
     pub periods: Vec<Period>,
-    /// The text to store and send. Release 0.5.0 reads it as the same hours. It is the typed one if that release can read that.
+    /// The text to store and send. It is the typed one, unless that has a short form such as `8-18`, which is written out.
     pub portable: String,
     /// Remarks on what the writer may not have meant. Each continues a sentence about the key.
     pub doubts: Vec<String>,

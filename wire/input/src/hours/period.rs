@@ -39,7 +39,7 @@ impl Period {
             .filter(|range| !range.is_empty())
     }
 
-    /// Release 0.5.0 refuses a time such as `08:00-08:00`, so this cuts one at midnight.
+    /// The portable spelling has no time such as `08:00-08:00`, so this cuts one at midnight.
     fn without_equal_ends(self) -> Vec<Self> {
         if self.from != self.to || self.from == 0 {
             return vec![self];
@@ -50,7 +50,7 @@ impl Period {
     }
 }
 
-/// Writes periods as release 0.5.0 reads them.
+/// Writes periods in the portable spelling.
 pub(super) fn spell(periods: &[Period]) -> String {
     let periods: Vec<_> = periods.iter().flat_map(|period| period.without_equal_ends()).collect();
     let rule = |alike: &[Period]| {

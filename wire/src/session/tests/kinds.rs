@@ -30,8 +30,8 @@ fn tell(session: &mut SiteSession, kind: hub_message::Kind) -> Vec<SiteAction> {
 }
 
 /// Everything that the sender does for an empty hub.
-fn connect(session: &mut SiteSession, knows_cards: bool) -> Vec<SiteAction> {
-    let welcome = proto::Welcome { vault: Bytes::from_static(&[1; 16]), knows_cards, ..Default::default() };
+fn connect(session: &mut SiteSession) -> Vec<SiteAction> {
+    let welcome = proto::Welcome { vault: Bytes::from_static(&[1; 16]), ..Default::default() };
     let mut actions = tell(session, hub_message::Kind::Welcome(welcome));
     actions.extend(tell(session, hub_message::Kind::Have(proto::Have { last: true, ..Default::default() })));
     actions
@@ -46,26 +46,23 @@ fn footage(actions: &[SiteAction], of: &LedgerId) -> Vec<u64> {
 }
 
 #[test]
-fn cards_are_offered_only_to_a_hub_that_knows_them() {
+fn cards_are_offered_and_sent_as_backlog() {
     let [open, settled, later] = ["a/main", "b/main", "c/main"].map(|name| ledger(OriginKind::Card, name));
-    for knows_cards in [false, true] {
-        let done = LedgerSummary { ended: true, acked: RangeSet::from(0..3), ..summary(&settled) };
-        let ledgers = vec![summary(&open), done];
-        let mut session = SiteSession::new(proto::Hello::default(), ledgers, SiteSessionLimits::default());
-        let actions = connect(&mut session, knows_cards);
-        let offered = actions.iter().find_map(|action| match action {
-            SiteAction::Control(proto::SiteMessage { kind: Some(site_message::Kind::Offer(offer)) }) => {
-                Some((offer.ledgers.len() as u64, offer.settled.as_ref()?.count))
-            }
-            _ => None,
-        });
-        let each = u64::from(knows_cards);
-        assert_eq!(offered, Some((each, each)));
-        assert_eq!(footage(&actions, &open).len() as u64, 3 * each);
-        session.ledger_opened(summary(&later));
-        assert_eq!(session.poll_output().is_some(), knows_cards);
-        assert_eq!(session.unacked(), 6 * each);
-    }
+    let done = LedgerSummary { ended: true, acked: RangeSet::from(0..3), ..summary(&settled) };
+    let ledgers = vec![summary(&open), done];
+    let mut session = SiteSession::new(proto::Hello::default(), ledgers, SiteSessionLimits::default());
+    let actions = connect(&mut session);
+    let offered = actions.iter().find_map(|action| match action {
+        SiteAction::Control(proto::SiteMessage { kind: Some(site_message::Kind::Offer(offer)) }) => {
+            Some((offer.ledgers.len() as u64, offer.settled.as_ref()?.count))
+        }
+        _ => None,
+    });
+    assert_eq!(offered, Some((1, 1)));
+    assert_eq!(footage(&actions, &open).len(), 3);
+    session.ledger_opened(summary(&later));
+    assert!(session.poll_output().is_some());
+    assert_eq!(session.unacked(), 6);
 }
 
 #[test]
@@ -77,7 +74,7 @@ fn a_partner_sends_all_entries_and_only_the_footage_that_is_wanted_and_may_leave
     let hello = proto::Hello { purpose: proto::Purpose::Host.into(), policies, ..Default::default() };
     let ledgers = [&copy, &secret, &standby].map(summary).into();
     let mut session = SiteSession::new(hello, ledgers, SiteSessionLimits::default());
-    let actions = connect(&mut session, true);
+    let actions = connect(&mut session);
     for ledger in [&copy, &secret] {
         assert!(actions.contains(&SiteAction::Entries { ledger: ledger.clone(), seqs: 0..3 }));
         assert!(footage(&actions, ledger).is_empty());

@@ -172,10 +172,7 @@ impl Link {
         let (site, mut from) = (&model.ledgers[ledger], seqs.start);
         for pruned in site.pruned.iter().filter(|pruned| pruned.start < seqs.end && seqs.start < pruned.end) {
             self.send_batch(model, ledger, from..pruned.start);
-            if !self.site.reach_pruned(ledger, pruned.clone()) {
-                self.quarantined.insert(ledger.clone());
-                return;
-            }
+            self.site.reach_pruned(ledger, pruned.clone());
             from = pruned.end;
             let message = proto::Pruned {
                 ledger: Some(ledger.to_proto()),
@@ -277,7 +274,6 @@ impl Link {
                 let welcome = proto::Welcome {
                     vault: Bytes::copy_from_slice(&VAULT.0),
                     generation: GENERATION,
-                    knows_pruning: !vault.is_before_pruning,
                     ..Default::default()
                 };
                 self.send_to_site(hub_message::Kind::Welcome(welcome));

@@ -53,15 +53,12 @@ fn check_reconciled(world: &World) {
 }
 
 #[test]
-fn a_vault_that_is_up_to_date_notices_nothing_whatever_its_release() {
-    for knows_pruning in [false, true] {
-        let (mut world, ledger, _) = pruned_site();
-        world.vault.is_before_pruning = !knows_pruning;
-        reconnect(&mut world);
-        assert_eq!(world.link.as_ref().unwrap().entries_sent, 0);
-        assert_eq!(world.vault.held(&ledger), RangeSet::from(0..8));
-        check_reconciled(&world);
-    }
+fn a_vault_that_is_up_to_date_notices_nothing() {
+    let (mut world, ledger, _) = pruned_site();
+    reconnect(&mut world);
+    assert_eq!(world.link.as_ref().unwrap().entries_sent, 0);
+    assert_eq!(world.vault.held(&ledger), RangeSet::from(0..8));
+    check_reconciled(&world);
 }
 
 #[test]
@@ -82,21 +79,6 @@ fn a_vault_that_ends_within_a_pruned_range_keeps_its_footage_and_goes_on() {
     reconnect(&mut world);
     check_reconciled(&world);
     assert_eq!(world.vault.held(&ledger), RangeSet::from_iter([0..4, 7..8]));
-}
-
-#[test]
-fn an_older_vault_that_lacks_pruned_entries_gets_the_other_ledgers() {
-    let (mut world, ledger, earlier) = pruned_site();
-    world.vault = VaultModel { is_before_pruning: true, ..earlier };
-    reconnect(&mut world);
-    segment(&mut world, 0);
-    world.settle();
-    assert_eq!(world.link.as_ref().unwrap().quarantined, [ledger.clone()].into());
-    assert_eq!(world.vault.ledger(&ledger).0, Seq(4));
-    assert_eq!(world.vault.held(&world.site.ledger_of(1)), RangeSet::from(0..8));
-    world.vault.is_before_pruning = false;
-    reconnect(&mut world);
-    check_reconciled(&world);
 }
 
 fn prune_something(world: &mut World) {

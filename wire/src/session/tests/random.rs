@@ -5,7 +5,7 @@ use rand::seq::IteratorRandom;
 
 use super::world::{Faults, NO_FAULTS, World};
 use crate::policy::{PRIORITY, ReplicationMode, StreamPolicy};
-use crate::session::hub::{Peer, VaultView};
+use crate::session::hub::VaultView;
 
 fn run(seed: u64, steps: u32, faults: Faults) -> World {
     let mut world = World::new(seed, faults);
@@ -45,11 +45,9 @@ fn run_with_policies(seed: u64, steps: u32, faults: Faults) -> World {
     world
 }
 
-/// A random run in which the hub gets a store, which takes some of the newest footage now and then. Every other pair of seeds
-/// has a site that doesn't know `Received`.
+/// A random run in which the hub gets a store, which takes some of the newest footage now and then.
 fn run_with_store(seed: u64, steps: u32, faults: Faults) -> World {
     let mut world = World::new(seed, faults);
-    world.peer = if seed % 4 < 2 { Peer::Site } else { Peer::EarlierSite };
     for _ in 0..steps {
         world.vault.has_store |= world.chance(5);
         world.step();
@@ -120,7 +118,7 @@ fn heal(mut world: World, on_a_new_connection: bool) {
     world.settle();
     if world.vault.has_store {
         let site = &world.link.as_ref().unwrap().site;
-        assert!(!site.has_backlog() && (world.peer == Peer::EarlierSite || site.unreceived() == 0));
+        assert!(!site.has_backlog() && site.unreceived() == 0);
         world.store_all();
     }
     world.check_equal();

@@ -1,17 +1,9 @@
 //! A hub with an object store: footage is received first, and acknowledged once it is stored.
 
-use prost::Message;
-
 use super::directed::segment;
-use super::link::{GENERATION, VAULT};
-use super::vault_model::VaultModel;
 use super::world::{NO_FAULTS, World};
-use crate::chain::ChainHead;
-use crate::frame::CONTROL_BYTES_MAX;
-use crate::proto::hub_message;
-use crate::session::hub::{HubAction, HubSession, KnownSegment, Peer, VaultView};
-use crate::session::peer::RECEIVED_TAILS_MAX;
-use crate::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, proto};
+use crate::session::hub::{Peer, VaultView};
+use crate::{LedgerId, RangeSet, SegmentNumber, Seq};
 
 /// Two segments that have arrived at a hub whose store has taken nothing yet.
 fn received(peer: Peer) -> (World, LedgerId) {
@@ -57,30 +49,26 @@ fn a_node_is_acked_without_waiting_for_the_store() {
 
 #[test]
 fn no_site_sends_received_footage_again_after_a_cut_or_a_restart() {
-    for peer in [Peer::Site, Peer::EarlierSite] {
-        let (mut world, ledger) = received(peer);
-        for restarts in [false, true] {
-            world.cut();
-            if restarts {
-                world.site.restart();
-            }
-            world.connect();
-            world.settle();
-            let link = world.link.as_ref().unwrap();
-            assert!(link.sent.is_empty() && link.again.is_empty(), "{peer:?}: {:?}", link.sent);
-            assert!(world.site.ledgers[&ledger].acked.is_empty(), "{peer:?}");
+    let (mut world, ledger) = received(Peer::Site);
+    for restarts in [false, true] {
+        world.cut();
+        if restarts {
+            world.site.restart();
         }
-        world.store_all();
-        world.check_equal();
+        world.connect();
+        world.settle();
+        let link = world.link.as_ref().unwrap();
+        assert!(link.sent.is_empty() && link.again.is_empty(), "{:?}", link.sent);
+        assert!(world.site.ledgers[&ledger].acked.is_empty());
     }
+    world.store_all();
+    world.check_equal();
 }
 
 #[test]
 fn a_received_segment_that_is_lost_is_sent_again() {
-    for (peer, reconnects) in
-        [Peer::Site, Peer::EarlierSite].into_iter().flat_map(|peer| [(peer, false), (peer, true)])
-    {
-        let (mut world, ledger) = received(peer);
+    for reconnects in [false, true] {
+        let (mut world, ledger) = received(Peer::Site);
         if reconnects {
             world.cut();
             world.connect();
@@ -91,7 +79,7 @@ fn a_received_segment_that_is_lost_is_sent_again() {
         link.hub.on_segment_damaged(&world.vault, &ledger, SegmentNumber(0), Seq(0));
         while link.poll_hub(&world.vault) {}
         while link.deliver_to_site(&world.site) {}
-        assert_eq!(link.site.unreceived(), if peer == Peer::Site { 1 } else { 2 });
+        assert_eq!(link.site.unreceived(), 1);
         world.settle();
         world.store_all();
         world.check_equal();
@@ -130,50 +118,4 @@ fn a_site_keeps_nothing_for_each_received_segment() {
     let view = &world.link.as_ref().unwrap().site.ledgers[&ledger];
     assert_eq!(view.received, RangeSet::from(0..52));
     assert!(view.parts.is_empty() && view.seqs.is_empty() && view.sent.is_empty(), "{view:?}");
-}
-
-/// Has received this many segments of every ledger, and stored none.
-struct StoreOutage(u64);
-
-impl VaultView for StoreOutage {
-    fn ledger(&self, ledger: &LedgerId) -> (Seq, ChainHead) {
-        (Seq(self.0), ChainHead::genesis(ledger))
-    }
-    fn held(&self, _: &LedgerId) -> RangeSet {
-        RangeSet::from(0..self.0)
-    }
-    fn received(&self, ledger: &LedgerId) -> RangeSet {
-        self.held(ledger)
-    }
-    fn received_segments(&self, _: &LedgerId, most: usize) -> Vec<SegmentNumber> {
-        (0..self.0).map(|seq| SegmentNumber(3_000_000 + seq)).take(most).collect()
-    }
-    fn segment(&self, _: &LedgerId, _: SegmentNumber) -> Option<KnownSegment> {
-        None
-    }
-    fn tail(&self, _: &LedgerId, _: SegmentNumber) -> RangeSet {
-        RangeSet::new()
-    }
-    fn tails(&self, _: &LedgerId) -> Vec<(SegmentNumber, RangeSet)> {
-        Vec::new()
-    }
-}
-
-#[test]
-fn the_tails_for_an_earlier_site_fit_the_frame_limit_after_any_outage() {
-    for (ledgers, segments, listed) in [(24, 8640, 8640), (2, 1_000_000, RECEIVED_TAILS_MAX)] {
-        let ledger =
-            |origin| LedgerId { origin: OriginId([origin; 16]), stream: "cam-0/main".parse().unwrap() };
-        let mut session = HubSession::new(VAULT, GENERATION, Peer::EarlierSite);
-        let offer = proto::Offer { last: true, ..Default::default() };
-        let (vault, offered) = (StoreOutage(segments), (0..ledgers).map(ledger).collect());
-        session.handle_offer((&vault, &VaultModel::default()), offered, Vec::new(), &offer).unwrap();
-        let mut tails = Vec::new();
-        while let Some(HubAction::Control(message)) = session.poll_output() {
-            assert!(message.encoded_len() <= CONTROL_BYTES_MAX / 2, "{} bytes", message.encoded_len());
-            let Some(hub_message::Kind::Have(have)) = message.kind else { panic!("not a Have") };
-            tails.extend(have.ledgers.iter().map(|held| held.tails.len()));
-        }
-        assert_eq!(tails, vec![listed; usize::from(ledgers)]);
-    }
 }

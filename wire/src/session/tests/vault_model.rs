@@ -45,7 +45,6 @@ pub(super) struct VaultModel {
     /// As reported by the site.
     pub(super) policies: StreamPolicies,
     pub(super) has_store: bool,
-    pub(super) is_before_pruning: bool,
     /// A deliberate omission from the digest, to check that it is detected.
     pub(super) blind: Option<DigestBug>,
 }
@@ -91,7 +90,6 @@ impl VaultModel {
     }
 
     pub(super) fn take_pruned(&mut self, id: &LedgerId, pruned: &proto::Pruned) {
-        assert!(!self.is_before_pruning, "it wouldn't understand that");
         let ledger = self.ledgers.entry(id.clone()).or_default();
         let next = ledger.entries.len() as u64;
         assert!(pruned.first <= next, "a pruned range with a hole in front came");
@@ -202,11 +200,6 @@ impl VaultView for VaultModel {
     fn received(&self, id: &LedgerId) -> RangeSet {
         let Some(ledger) = self.ledgers.get(id) else { return RangeSet::new() };
         ledger.received.intersection(&ledger.held)
-    }
-
-    fn received_segments(&self, id: &LedgerId, most: usize) -> Vec<SegmentNumber> {
-        let number = |seq| Some(SegmentNumber(self.entry(id, Seq(seq))?.segment()?.number));
-        self.received(id).values().filter_map(number).take(most).collect()
     }
 
     fn gone(&self, id: &LedgerId) -> RangeSet {

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use wire::UnixMicros;
 
 use super::{Hub, author, camera, id, keeping};
-use crate::plan::described;
 use crate::plan::partners::{self, SITES_PER_PARTNER_MAX};
+use crate::plan::{described, old_sites};
 
 fn joined(sites: &[&str]) -> Hub {
     let mut hub = Hub::default();
@@ -66,9 +66,9 @@ fn a_wrong_partner_is_refused_with_the_cause() {
         }
     }
     let planned = hub.plan(&paired(&json!({ "site": "b" }))).unwrap();
-    let error = partners::check_versions(&hub.state, &planned, |site| *site == id("b")).unwrap_err();
-    assert!(error.contains("site b runs a version"), "{error}");
-    assert_eq!(partners::check_versions(&hub.state, &planned, |site| *site == id("gone")), Ok(()));
+    let error = old_sites::check(&hub.state, &planned, |site| *site == id("b")).unwrap_err();
+    assert!(error.starts_with("site b: ") && error.contains("update it"), "{error}");
+    assert_eq!(old_sites::check(&hub.state, &planned, |site| *site == id("gone")), Ok(()));
 }
 
 #[test]

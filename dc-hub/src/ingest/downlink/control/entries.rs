@@ -10,7 +10,6 @@ use wire::session::hub::{Peer, VaultView};
 use wire::{LedgerId, OriginKind, Seq, proto};
 
 use super::ControlStreamTask;
-use crate::ingest::downlink::pruned;
 
 pub(super) struct ChainPosition {
     ledger: LedgerId,
@@ -39,9 +38,6 @@ impl ControlStreamTask {
 
     pub(super) async fn pruned(&mut self, message: &proto::Pruned) -> anyhow::Result<()> {
         let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("pruned entries")?;
-        if !pruned::hub_knows_pruning(&self.peer.downlink) {
-            bail!("received pruned entries, which another node of the hub wouldn't understand");
-        }
         if !self.takes_entries(&ledger)? {
             return Ok(());
         }

@@ -19,16 +19,13 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use vault::salvage::{STALLED_AFTER, Stalls, salvage_unfinished_segments};
 use vault::{CopiesView, VaultError};
-use wire::session::hub::{
-    AssemblyResult, HubAction, HubSession, Peer, SiteVaultView, VaultView, ledgers_in_offer,
-};
+use wire::session::hub::{AssemblyResult, HubAction, HubSession, Peer, VaultView, ledgers_in_offer};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, UnixMicros, frame, proto};
 
 use self::ledger_limit::LedgerLimit;
 use super::copies::{self, Claim};
 use super::known_damage::KnownDamage;
 use super::partner_copy::PartnerWants;
-use super::pruned;
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 use super::site_events::MissedEvents;
@@ -44,10 +41,9 @@ pub(super) async fn run(
     mut reader: frame::Reader<quinn::RecvStream>,
     mut stored: mpsc::Receiver<StoredPart>,
 ) -> anyhow::Result<()> {
-    let mut hub_updated = std::pin::pin!(pruned::until_hub_is_updated(&peer));
     let mut store_replaced = copies::withdraw(&peer).await?;
     let mut outdated = copies::prepare(&peer).await?;
-    if peer.sender.host.is_none() {
+    if peer.sender.host.is_none() && !peer.downlink.sites.is_too_old(&peer.site) {
         peer.downlink.provisioning.send_locks_ahead(&peer.site, &peer.connection).await;
     }
     // Subscribe before anything is sent, so that no damage is missed.
@@ -101,7 +97,6 @@ pub(super) async fn run(
                 Err(MissedEvents) => control.catch_up()?,
             },
             () = &mut outdated => bail!("other nodes have more or less of its footage than before: reconnecting"),
-            () = &mut hub_updated => bail!("all nodes of the hub know pruning now: reconnecting"),
             // The hub itself holds a sender.
             Ok(()) = asked.changed() => control.request_fetches().await?,
             wanted = control.partner.next() => {
@@ -223,19 +218,6 @@ impl ControlStreamTask {
             true => {
                 let view = CopiesView::new(vault, ledgers.iter().zip(&offer.ledgers));
                 self.session.handle_offer((&view, &vault.sender_view(by)), claimed, partial_ledgers, offer)
-            }
-            // The answer lists each received segment: after an outage of the store, that takes a second of reading.
-            false if peer.kind == Peer::EarlierSite && peer.downlink.keeping().follows_store_rules() => {
-                let mut session = std::mem::replace(&mut self.session, new_session(&peer));
-                let (peer, offer) = (peer.clone(), offer.clone());
-                let answer = tokio::task::spawn_blocking(move || {
-                    let (vault, by) = (&peer.downlink.vault, &peer.sender);
-                    let views = (vault as &dyn VaultView, &vault.sender_view(by) as &dyn SiteVaultView);
-                    (session.handle_offer(views, claimed, partial_ledgers, &offer), session)
-                });
-                let (answered, session) = answer.await.context("answer the offer")?;
-                self.session = session;
-                answered
             }
             false => {
                 self.session.handle_offer((vault, &vault.sender_view(by)), claimed, partial_ledgers, offer)

@@ -29,8 +29,6 @@ pub trait TunnelDialer: Send + Sync {
     }
     /// Whether tunnels to the card of this stream's camera would be opened.
     fn passes_replay(&self, stream: &StreamId) -> bool;
-    /// [`wire::gateway::FILTER_VERSION`] at the other end.
-    fn filter_version(&self) -> u32;
     /// The caller sets the timeout.
     fn open(
         &self,

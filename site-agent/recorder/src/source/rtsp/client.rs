@@ -161,7 +161,7 @@ impl Client {
 
     /// Whether packets can go within the connection. Within a POST, they make live555 misread the requests that follow.
     pub(super) fn carries_packets(&self) -> bool {
-        self.http.is_none() && !self.route.has_first_filter()
+        self.http.is_none()
     }
 
     /// Some cameras close the connection after an answer, above all after a 401. Before there is a session, a new one will do.

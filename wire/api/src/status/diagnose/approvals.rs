@@ -5,7 +5,7 @@ use access::ApprovalRequired;
 use crate::status::approvals::{ApprovalStatus, ReplayingTokens, WaitingRequest};
 use crate::status::hub::HubStatus;
 use crate::status::human;
-use crate::status::problem::{Problem, ProblemKind as Kind, Severity};
+use crate::status::problem::{Problem, ProblemKind as Kind};
 
 /// Of sites or of obstacles, in one message.
 const LISTED_MAX: usize = 5;
@@ -20,7 +20,6 @@ pub(super) fn all(hub: &HubStatus) -> Vec<Problem> {
         let told =
             hub.sites.iter().filter_map(|(site, link)| Some((site, link.outlook.replaying_tokens.as_ref()?)));
         problems.extend(told.filter_map(|(site, tokens)| replaying(site, tokens)));
-        problems.extend(untold(hub));
     }
     problems
 }
@@ -64,21 +63,6 @@ fn replaying(site: &str, tokens: &ReplayingTokens) -> Option<Problem> {
     Some(Problem::about(Kind::WatchTokenUnlimited, site, what, ""))
 }
 
-/// Every site that has sent its outlook has said how much it has to send.
-fn untold(hub: &HubStatus) -> Option<Problem> {
-    let silent = (hub.sites.iter())
-        .filter(|(_, link)| link.outlook.backlog_bytes.is_some() && link.outlook.replaying_tokens.is_none());
-    let sites = Vec::from_iter(silent.map(|(site, _)| site.clone()));
-    let what =
-        format!("watch tokens may replay without an approval at {}", listed(&sites, sites.len(), ", "));
-    let why = "sites and nodes of 0.5.0 and earlier neither limit such tokens nor tell of them";
-    (!sites.is_empty()).then(|| Problem {
-        severity: Severity::Notice,
-        advice: "Update these sites and all hub nodes.".to_owned(),
-        ..Problem::new(Kind::WatchTokenUnlimited, "", what, why)
-    })
-}
-
 /// `items` are the first of `total`.
 fn listed(items: &[String], total: usize, separator: &str) -> String {
     let shown = &items[..items.len().min(LISTED_MAX)];
@@ -92,6 +76,7 @@ fn listed(items: &[String], total: usize, separator: &str) -> String {
 mod tests {
     use super::*;
     use crate::status::hub::{SiteLink, SiteOutlook};
+    use crate::status::problem::Severity;
 
     fn found(required_for: ApprovalRequired, tokens: Option<(u32, &[&str])>) -> Vec<(Severity, String)> {
         let replaying_tokens = tokens.map(|(count, names)| ReplayingTokens {
@@ -118,11 +103,5 @@ mod tests {
             assert_eq!(found(required_for, several), []);
             assert_eq!(found(required_for, None), []);
         }
-    }
-
-    #[test]
-    fn a_site_that_is_too_old_to_tell_is_not_taken_to_have_none() {
-        let doubt = "watch tokens may replay without an approval at shop-1".to_owned();
-        assert_eq!(found(ApprovalRequired::Recordings, None), [(Severity::Notice, doubt)]);
     }
 }

@@ -77,7 +77,12 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     problems.extend(alerting::all(hub));
     for (site, exceptions) in &hub.unapplied_settings {
         let spared = settings::SparedUntil::at_hub(hub.sites.get(site), now);
-        problems.extend(settings::problems(site, exceptions, spared, now));
+        let mut found = settings::problems(site, exceptions, spared, now);
+        // Its own problem says that it gets no settings.
+        if hub.sites.get(site).is_some_and(SiteLink::is_too_old) {
+            found.retain(|problem| problem.kind != Kind::SettingsNotApplied);
+        }
+        problems.extend(found);
     }
     for (name, site) in &hub.sites {
         let is_listed = hub.recording.get(name).is_some_and(|site| !site.cameras.is_empty());
@@ -142,11 +147,6 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
     for ledger in &agent.uplink.quarantined {
         let what = format!("recording {ledger} doesn't match the hub's copy");
         problems.push(Problem::new(Kind::Quarantined, ledger, what, ""));
-    }
-    if !agent.uplink.withheld.is_empty() {
-        let what = format!("the hub can't take {} of the site's recordings", agent.uplink.withheld.len());
-        let why = "it lacks their oldest entries, which are pruned here, and is too old to do without them";
-        problems.push(Problem::new(Kind::TooOldForPruning, "", what, why));
     }
     problems.extend(expected_loss(&agent.site, agent.forecast.as_deref().unwrap_or_default(), now));
     if let Some(line) = &agent.line {
@@ -306,11 +306,6 @@ fn machine_problems(name: &str, site: &SiteLink) -> Vec<Problem> {
         let what = format!("the new machine of site {name} wants to download the site's old footage");
         let why = format!("to allow it: `holdfast restore allow {name} --for 24h`");
         problems.push(Problem::about(Kind::RestoreApproval, name, what, &why));
-    }
-    if site.unrestorable_ledgers > 0 {
-        let what = format!("site {name} can't restore {} of its recordings", site.unrestorable_ledgers);
-        let why = "their oldest entries are pruned, and its agent is too old to do without them";
-        problems.push(Problem::about(Kind::TooOldForPruning, name, what, why));
     }
     problems.extend(clock_problem(name, site.clock_offset_us));
     problems

@@ -1,10 +1,12 @@
+use catalog::settings::{ExceptionReason, SettingException};
 use wire::UnixMicros;
 
 use crate::status::{
-    AgentStatus, CardState, CardStatus, Disk, HubNode, HubStatus, MulticastStatus, NodeReport, NodeState,
-    Problem, ProblemKind as Kind, ReportedProblem, ReportedStream, Severity, SiteLink, Status, Storage,
+    CardState, CardStatus, Disk, HubNode, HubStatus, MulticastStatus, NodeReport, NodeState, Problem,
+    ProblemKind as Kind, ReportedProblem, ReportedStream, Severity, SiteLink, Status, Storage,
     StreamFindings, VaultStatus, problems_for_hub,
 };
+use crate::updates::UpdateReadiness;
 
 /// `unreachable` is set as the nodes that are up would report it.
 fn hub(asked: &str, states: &[NodeState]) -> HubStatus {
@@ -131,26 +133,39 @@ fn multicast_is_a_problem_only_while_it_fails_also_after_a_heartbeat() {
 }
 
 #[test]
-fn a_peer_that_is_too_old_for_pruned_entries_is_a_problem_on_both_sides() {
-    let message = |status: Status| {
-        let status = status.diagnosed(UnixMicros(1));
-        let found = status.problems().iter().find(|one| one.kind == Kind::TooOldForPruning);
-        found.map(|one| one.message.clone())
-    };
-    let at_hub = |unrestorable_ledgers| {
+fn a_site_that_is_too_old_is_one_problem_with_the_command_that_updates_it() {
+    let found = |version: &str, updates| {
         let mut hub = hub("hub-1", &[NodeState::Up]);
-        let link = SiteLink { connected: true, unrestorable_ledgers, ..SiteLink::default() };
+        let software = format!("holdfast site-agent {version}");
+        let mut link = SiteLink { connected: true, software, outdated: true, ..SiteLink::default() };
+        link.version = Some(version.to_owned());
+        link.outlook.updates = Some(updates);
         hub.sites.insert("shop-1".to_owned(), link);
-        message(Status::Hub(Box::new(hub)))
+        let refused = SettingException {
+            key: "hours".to_owned(),
+            reason: ExceptionReason::Invalid,
+            message: "unknown".to_owned(),
+            due_us: None,
+        };
+        hub.unapplied_settings.insert("shop-1".to_owned(), vec![refused]);
+        problems(hub)
     };
-    let at_site = |count| {
-        let mut agent = AgentStatus::default();
-        agent.uplink.withheld = vec!["a ledger".to_owned(); count];
-        message(Status::Site(Box::new(agent)))
-    };
-    assert_eq!((at_hub(0), at_site(0)), (None, None));
-    assert!(at_hub(2).unwrap().starts_with("site shop-1 can't restore 2 of its recordings"));
-    assert!(at_site(3).unwrap().starts_with("the hub can't take 3 of the site's recordings"));
+    for (version, updates, command) in [
+        ("0.5.0", UpdateReadiness::Ready, "`holdfast update PACKAGE --site shop-1`"),
+        ("0.4.0", UpdateReadiness::NoKey, "`apt install ./PACKAGE` at the site"),
+        ("0.1.0", UpdateReadiness::TooOld, "`apt install ./PACKAGE` at the site"),
+    ] {
+        let [problem] = &found(version, updates)[..] else { panic!("{:#?}", found(version, updates)) };
+        assert_eq!((problem.kind, problem.site.as_deref()), (Kind::SiteTooOld, Some("shop-1")));
+        assert_eq!(
+            problem.message,
+            format!("site shop-1 runs a release before 0.6.0: update it with {command}")
+        );
+    }
+    for version in ["0.6.0", "0.10.0"] {
+        let kinds = Vec::from_iter(found(version, UpdateReadiness::Ready).iter().map(|problem| problem.kind));
+        assert_eq!(kinds, [Kind::SettingsNotApplied, Kind::SitesOutdated]);
+    }
 }
 
 #[test]

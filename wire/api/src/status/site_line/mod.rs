@@ -25,7 +25,7 @@ pub struct SiteLine {
     pub needs_attention: bool,
     /// The fleet's `uplink_mbit`. Only a hub knows it.
     pub stated_bps: Option<u64>,
-    /// Null while the site isn't connected, and for a site of 0.5.0 or earlier.
+    /// Null while the site isn't connected or doesn't report it.
     pub load: Option<LineLoad>,
     /// Only a hub knows it.
     pub takeover: Option<TakeoverFit>,

@@ -1,5 +1,3 @@
-mod released;
-
 use super::*;
 
 #[test]
@@ -58,7 +56,7 @@ fn a_mistake_is_named() {
 }
 
 #[test]
-fn a_newer_spelling_is_passed_on_in_the_released_one() {
+fn a_short_spelling_is_passed_on_in_the_portable_one() {
     for (typed, portable) in [
         ("Mon-Fri 8-18, Sat 9-14", "Mon-Fri 08:00-18:00; Sat 09:00-14:00"),
         ("except mo, we-fr 8-12, 14-24, sa, su", "except Mon, Wed-Fri 08:00-12:00, 14:00-24:00; Sat-Sun"),
@@ -74,7 +72,7 @@ fn a_newer_spelling_is_passed_on_in_the_released_one() {
 }
 
 #[test]
-fn release_0_5_0_reads_what_is_passed_on_alike_and_its_texts_stay_as_they_are() {
+fn the_portable_spelling_means_the_same_hours_and_is_not_respelt() {
     let days = ["", "daily ", "Sun ", "sa-tu: ", "mo., we, ", "mo,,we ", "mo:-we ", ", "];
     let clocks = ["0:00", "24:00", "8:30", "8.30", "8", "6pm", "18:00:00"];
     let mut times = vec![String::new(), "24/7".to_owned()];
@@ -83,17 +81,13 @@ fn release_0_5_0_reads_what_is_passed_on_alike_and_its_texts_stay_as_they_are() 
     let mut respelt = 0;
     for pattern in ["@", "except @", "@; Thu", "@, Thu 9:00-14:00", "@, 20:00-21:00"] {
         for typed in rules.iter().map(|rule| pattern.replace('@', rule)) {
-            let is_released = released::half_hours(&typed).is_some();
             let Ok(WrittenHours { hours, periods, portable, .. }) = WrittenHours::read(&typed) else {
-                assert!(!is_released, "`{typed}` is refused now");
                 continue;
             };
-            let is_within = |minute| hours.0.iter().any(|range| range.contains(&minute));
-            let meant = (0..WEEK).step_by(30).map(is_within).collect();
-            assert_eq!(released::half_hours(&portable), Some(meant), "`{typed}` as `{portable}`");
-            assert_eq!(portable == typed, is_released, "`{typed}` as `{portable}`");
+            let again = WrittenHours::read(&portable).unwrap();
+            assert_eq!((&again.hours, &again.portable), (&hours, &portable), "`{typed}`");
             assert_eq!(joined(&periods), hours.0, "{typed}");
-            respelt += usize::from(!is_released);
+            respelt += usize::from(portable != typed);
         }
     }
     assert!(respelt > 500, "{respelt}");

@@ -141,14 +141,6 @@ impl Described {
         offers.min_by_key(Result::is_err)
     }
 
-    /// The spellings that may be tried on this route.
-    fn passable(&mut self, mut urls: Vec<Url>) -> Vec<Url> {
-        if self.open.client().route.has_first_filter() {
-            urls.truncate(1);
-        }
-        urls
-    }
-
     pub(crate) async fn play(mut self, tolerance: ReportTolerance) -> Result<Playing, RtspError> {
         let has_time =
             self.request_play().await?.head.get("RTP-Info").is_some_and(|info| info.contains("rtptime="));
@@ -168,7 +160,7 @@ impl Described {
         let track = self.first_track.clone().filter(|track| !urls.contains(track));
         urls.extend(track);
         let mut refusal = None;
-        for url in self.passable(urls) {
+        for url in urls {
             for headers in RANGES {
                 let answer =
                     self.open.client().request(&Request { method: "PLAY", url: &url, headers }).await;

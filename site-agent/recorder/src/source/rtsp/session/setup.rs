@@ -41,7 +41,7 @@ impl Described {
         let urls = self.urls.of_track(media.control.as_deref());
         let mut refusal = None;
         let mut unclear = None;
-        for url in self.passable(urls) {
+        for url in urls {
             match self.request_track(&url, &media).await {
                 Ok(delivery) => {
                     self.first_track.get_or_insert(url);

@@ -43,11 +43,6 @@ impl Route {
         self.endpoint.address()
     }
 
-    /// A gateway of release 0.4.0 ends the tunnel at a receiver report, and at any but the first spelling of a URL.
-    pub(super) fn has_first_filter(&self) -> bool {
-        matches!(&self.endpoint, CameraEndpoint::Tunnel(dialer, _) if dialer.filter_version() == 0)
-    }
-
     pub(super) async fn open(&self) -> Result<Box<dyn ByteStream>, RtspError> {
         // The other end of a tunnel speaks TLS itself.
         let Some(address) = self.address() else {

@@ -248,8 +248,8 @@ fn a_long_list_has_every_kind_and_says_how_many_are_missing() {
 
 #[test]
 fn what_the_hub_finds_itself_is_not_shown_twice() {
-    let mut hub = hub_told(&list_of(Kind::TooOldForPruning));
-    link(&mut hub).unrestorable_ledgers = 1;
+    let mut hub = hub_told(&list_of(Kind::ClockOff));
+    link(&mut hub).clock_offset_us = Some(86_400_000_000);
     let shown = problems(&hub);
     assert!(matches!(&shown[..], [one] if one.reported_kind.is_none()), "{shown:#?}");
 
