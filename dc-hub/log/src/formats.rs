@@ -13,13 +13,6 @@ use crate::log::ControlLog;
 use crate::message::Response;
 
 impl ControlLog {
-    /// Whether every member, voter or not, has last said that it reads this format. Nobody is asked.
-    pub fn do_all_members_read(&self, format: LogFormat) -> bool {
-        let members = self.members().borrow().clone();
-        let reads = |node: &NodeId| *node == self.me() || self.peer_client().format_of(*node) >= format;
-        !members.is_empty() && members.keys().all(reads)
-    }
-
     /// Fails if a member, voter or not, may be unable to read this command.
     pub async fn check_readable(&self, command: &ControlCommand) -> Result<(), ProposeError> {
         let format = command.format();

@@ -34,7 +34,6 @@ pub(super) fn states(nodes: &[HubNode], clock: &Clock) -> Table {
         let state = match node.state {
             NodeState::Up => "up",
             NodeState::Down => "DOWN",
-            NodeState::Outdated => "earlier version",
             NodeState::Unknown => "NO REPORT",
         };
         table.row([

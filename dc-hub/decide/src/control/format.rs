@@ -22,13 +22,6 @@ impl LogFormat {
     /// The newest that this program reads.
     pub const NEWEST: Self = Self::BASELINE;
 
-    /// The hub keeps the settings of its sites.
-    pub const FLEET: Self = Self(5);
-    /// Nodes that read it tell the ledgers of partners and of cameras' cards from others.
-    pub const PAIRS: Self = Self(7);
-    /// Nodes prune their index.
-    pub const PRUNING: Self = Self(8);
-
     // Entries are replayed by the rules of the format that the log had then. These formats have changed a rule.
 
     /// A site that is only planned may have camera networks.

@@ -8,8 +8,8 @@ use catalog::keep::SiteKeep;
 use catalog::settings::{ExceptionReason, SettingException, SettingsReport};
 use catalog::settings_check::EXCEPTIONS_MAX;
 use control_log::ControlLog;
+use decide::control::ControlCommand;
 use decide::control::fleet::FleetCommand;
-use decide::control::{ControlCommand, LogFormat};
 use provision::messages::{Request, Response, SettingsOffer};
 use quinn::Connection;
 use service::workers::Workers;
@@ -149,7 +149,7 @@ fn offer(log: &ControlLog, site: &SiteId) -> Option<SettingsOffer> {
     let known = state.fleet().report(site).cloned();
     let set = state.fleet().site_settings(site).map(|(revision, settings)| (revision, settings.clone()));
     // A log that was restored, or went back, may be older than the site's first settings.
-    let may_have_some = known.is_some() || state.generation().count > 0 && state.format() >= LogFormat::FLEET;
+    let may_have_some = known.is_some() || state.generation().count > 0;
     let (revision, mut settings) = set.or_else(|| may_have_some.then(Default::default))?;
     let unpermitted = state.kept_at_site(site).map(|kept| {
         let asked = SiteKeep::of(&settings);

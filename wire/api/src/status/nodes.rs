@@ -62,8 +62,6 @@ pub enum NodeState {
     Up,
     /// Dead, paused, or cut off from the node that answered.
     Down,
-    /// It runs an earlier version, which doesn't report to other nodes.
-    Outdated,
     /// It is connected, but doesn't report: it is starting, or hangs.
     #[default]
     #[serde(other)]
@@ -182,7 +180,6 @@ impl NodeState {
         match self {
             Self::Up => "is up",
             Self::Down => "is down",
-            Self::Outdated => "runs an earlier version",
             Self::Unknown => "doesn't report",
         }
     }

@@ -20,7 +20,7 @@
   }
   let { node, nodes, isCache, ondone }: Props = $props();
 
-  const SHAPES = { up: 'plain', down: 'dark', outdated: 'unknown', unknown: 'unknown' };
+  const SHAPES = { up: 'plain', down: 'dark', unknown: 'unknown' };
   const { name, report, standby } = $derived(node);
   const vault = $derived(node.role === 'full' ? report?.vault : undefined);
   const used = $derived(vault?.disks.filter((disk) => disk.in_use) ?? []);

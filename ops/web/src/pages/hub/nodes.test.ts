@@ -8,7 +8,7 @@ test('the headline names the worst, and never says that all are up while one is 
   expect(headline(hub('up', 'up', 'up'))).toBe('All 3 nodes are up.');
   expect(headline(hub('up', 'up', 'up'), 'failing')).toBe('The object store is failing.');
   expect(headline(hub('down', 'unknown', 'down'))).toBe('hub-1 and hub-3 are down.');
-  expect(headline(hub('up', 'outdated', 'up'))).toBe('The state of hub-2 is not known.');
+  expect(headline(hub('up', 'unknown', 'up'))).toBe('The state of hub-2 is not known.');
   expect(headline([{ ...hub('up')[0], report: { trouble: 'its disk hangs' } }])).toBe('hub-1 is not taking part.');
 });
 

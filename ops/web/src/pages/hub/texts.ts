@@ -33,7 +33,7 @@ export const hub = {
   role: 'Role',
   roles: { leader: 'Leader', voter: 'Voter', learner: 'Not voting yet' },
   witness: 'Witness',
-  states: { up: 'Up', down: 'Down', outdated: 'Earlier version', unknown: 'Not reporting' },
+  states: { up: 'Up', down: 'Down', unknown: 'Not reporting' },
   troubledState: 'Not taking part',
   version: 'Version',
   disks: 'Disks',

@@ -82,7 +82,7 @@ fn silence(node: &HubNode, all: &[HubNode]) -> Option<Problem> {
                 (format!("node {name} is down"), format!("it doesn't answer {missed_by}; {kept}"));
             Problem::new(Kind::NodeDown, name, what, &why).since(node.since_us.unwrap_or_default())
         }
-        NodeState::Outdated | NodeState::Unknown => {
+        NodeState::Unknown => {
             let what = format!("node {name} {}, so what it keeps isn't known here", node.state.description());
             Problem::new(Kind::NodeNotKnown, name, what, &kept)
         }

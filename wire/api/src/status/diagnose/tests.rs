@@ -30,13 +30,13 @@ fn kinds(hub: HubStatus) -> Vec<Kind> {
 
 #[test]
 fn the_majority_is_at_risk_when_one_more_failure_ends_it() {
-    use NodeState::{Down, Outdated, Up};
+    use NodeState::{Down, Unknown, Up};
     assert_eq!(kinds(hub("hub-1", &[Up])), []);
     assert_eq!(kinds(hub("hub-1", &[Up, Up])), [Kind::MajorityAtRisk]);
     assert_eq!(kinds(hub("hub-1", &[Up, Up, Up])), []);
     assert_eq!(kinds(hub("hub-1", &[Up, Up, Down])), [Kind::NodeDown, Kind::MajorityAtRisk]);
     assert_eq!(kinds(hub("hub-1", &[Up, Up, Up, Up, Down])), [Kind::NodeDown]);
-    assert_eq!(kinds(hub("hub-1", &[Up, Up, Outdated])), [Kind::NodeNotKnown]);
+    assert_eq!(kinds(hub("hub-1", &[Up, Up, Unknown])), [Kind::NodeNotKnown]);
 }
 
 #[test]
