@@ -6,13 +6,11 @@
 use std::sync::OnceLock;
 
 use anyhow::ensure;
-use api::status::release_numbers;
+use api::status::{OLDEST_PEER, release_numbers};
 use serde::Deserialize;
 use ureq::http::Method;
 
 use super::{ApiError, Call, Client, clean};
-
-const OLDEST_PEER: &str = "0.6.0";
 
 /// What a daemon says of itself to anybody, in `GET /about`.
 #[derive(Default, Deserialize)]

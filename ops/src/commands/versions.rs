@@ -12,7 +12,7 @@ pub(super) fn marked(version: Option<&str>, outdated: bool) -> Cell {
     if outdated { cell(format!("{version}{OUTDATED}")).tone(Tone::Bad) } else { cell(version) }
 }
 
-/// Such as `0.2.0: 3 nodes, 190 sites; 0.1.0 (OUTDATED): 10 sites`.
+/// Such as `0.6.1: 3 nodes, 190 sites; 0.6.0 (OUTDATED): 10 sites`.
 pub(super) fn summary(counts: &[VersionCount]) -> String {
     let describe = |count: &VersionCount| {
         let machines = [(count.nodes, "node"), (count.sites, "site"), (count.gateways, "gateway")];

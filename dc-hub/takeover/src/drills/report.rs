@@ -104,7 +104,7 @@ fn takeover_problems(report: &Report) -> Vec<String> {
     let course = &report.course;
     let mut problems = Vec::new();
     if course.suspect_us.is_none() {
-        return vec!["the failure was not noticed: does the site run an older version?".to_owned()];
+        return vec!["the failure was not noticed".to_owned()];
     }
     if course.verdict != Some(TakeoverDecision::RecorderLost) {
         return vec!["no standby took over".to_owned()];

@@ -60,7 +60,7 @@ impl EventSearch {
         TimeRange::new(self.from, self.to)
     }
 
-    /// Release d11159c3 ignores these members, and answers another question.
+    /// Whether it asks for visits or for fields.
     pub fn is_detailed(&self) -> bool {
         self.visits || !self.conditions.is_empty()
     }

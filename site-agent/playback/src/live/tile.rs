@@ -40,7 +40,7 @@ pub struct Subscription {
     pub site: SiteId,
     pub streams: Vec<StreamId>,
     pub preferences: Preferences,
-    /// Whose share of the limits it uses. Nodes of release 4acab18f don't say, so their viewers have one together.
+    /// Whose share of the limits it uses.
     #[serde(default)]
     pub viewer: String,
 }

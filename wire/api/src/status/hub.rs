@@ -81,7 +81,7 @@ pub struct HubStatus {
     pub replicate: BTreeMap<String, BTreeMap<String, String>>,
     /// Cameras whose standby is up, by `SITE/CAMERA`.
     pub standby_cameras: BTreeMap<String, StandbyCamera>,
-    /// Counts all sites that the caller may see, also in a brief status. Null in the answers of 0.5.0 and earlier.
+    /// Counts all sites that the caller may see, also in a brief status.
     #[serde(default)]
     pub protected_cameras: Option<ProtectedCameras>,
     /// What looks for events in the cameras that a standby records, by `SITE/CAMERA`.

@@ -108,7 +108,7 @@ pub struct StandbyCamera {
     /// Null if that can't be known.
     pub protected: Option<bool>,
     pub description: String,
-    /// Why it isn't protected. Absent unless `protected` is false, and in the answers of 0.5.0 and earlier.
+    /// Why it isn't protected. Absent unless `protected` is false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<UnprotectedCause>,
     /// It stays unprotected until somebody removes the cause.

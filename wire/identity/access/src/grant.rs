@@ -158,7 +158,7 @@ impl Grant {
         Self::new(Role::Administrator, Scope::All, true)
     }
 
-    /// Whether it keeps pictures from its holder, which release d11159c3 can't.
+    /// Whether it keeps pictures from its holder.
     pub fn is_limited(&self) -> bool {
         self.role == Role::Auditor || !self.limits.is_none()
     }

@@ -13,8 +13,7 @@ use wire::transport::Proxy;
 use super::check::Validator;
 use super::values::Text;
 
-/// Where `join` keeps the proxy. A file of its own works beside a configuration that `join` doesn't write, and doesn't
-/// disturb earlier releases.
+/// Where `join` keeps the proxy. A file of its own works beside a configuration that `join` doesn't write.
 pub fn joined_file(config: &Path) -> PathBuf {
     config.with_extension("proxy")
 }
