@@ -9,7 +9,6 @@
 //! written after a failed write, and the node stops taking part. When it is opened again, RocksDB first
 //! rewrites the contents of its journal to new files.
 
-use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -88,9 +87,8 @@ impl Disk {
             .map_err(|source| OpenError::Database { dir: dir.clone(), source })?;
         service::exit::skip_destructors();
         // RocksDB doesn't sync the parent folder.
-        let parent =
-            dir.parent().map_or(Ok(()), |parent| File::open(parent).and_then(|parent| parent.sync_all()));
-        parent.map_err(|source| OpenError::Folder { dir: dir.clone(), source })?;
+        wire::durable::sync_folder_of(&dir)
+            .map_err(|source| OpenError::Folder { dir: dir.clone(), source })?;
         let disk = Self {
             dir,
             db: RwLock::new(Some(db)),

@@ -147,7 +147,7 @@ impl ControlLog {
             file.display()
         );
         let write = move || {
-            service::private_file::replace(&file, backup.to_json().map_err(io::Error::other)?.as_bytes())
+            wire::durable::replace_private(&file, backup.to_json().map_err(io::Error::other)?.as_bytes())
         };
         tokio::task::spawn_blocking(write).await.map_err(io::Error::other)??;
         self.rollbacks().discard();

@@ -11,9 +11,9 @@ use std::{fs, io};
 use anyhow::Context;
 use parking_lot::Mutex;
 use prost::Message;
-use service::private_file;
 use service::workers::Worker;
 use tokio::sync::Notify;
+use wire::durable;
 use wire::gateway::{CameraListError, RecorderPublicKey};
 use wire::text::format_error_chain;
 use wire::{SiteId, UnixMicros, proto};
@@ -119,7 +119,7 @@ impl CameraLists {
         while let Some(site) = unsaved.pop_first() {
             let Some(stored) = self.get(&site) else { continue };
             let saved = SavedCameraList { signed: stored.signed.clone(), issued_us: stored.issued.0 };
-            if let Err(error) = private_file::replace(&dir.join(site.as_str()), &saved.encode_to_vec()) {
+            if let Err(error) = durable::replace_private(&dir.join(site.as_str()), &saved.encode_to_vec()) {
                 self.inner.lock().unsaved.extend(unsaved.into_iter().chain([site]));
                 return Err(error);
             }

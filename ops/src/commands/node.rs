@@ -7,7 +7,7 @@ use api::control::{
     ControlLogBackup, LOSSES_IN_MESSAGE_MAX, NodeRequest, NodeRequestBody, NodeRequestOutcome,
 };
 use api::joining::NodeTokenRequest;
-use service::private_file;
+use wire::durable;
 
 use super::drain::Drain;
 use super::invite::InviteArgs;
@@ -143,7 +143,8 @@ impl Backup {
     fn save(&self) -> anyhow::Result<()> {
         let export = self.target.open()?.fetch::<ControlLogBackup>("/control/export")?.value;
         let text = serde_json::to_vec_pretty(&export)?;
-        private_file::replace(&self.file, &text).with_context(|| format!("write {}", self.file.display()))?;
+        durable::replace_private(&self.file, &text)
+            .with_context(|| format!("write {}", self.file.display()))?;
         let (file, sites) = (self.file.display(), export.state.sites.len());
         let index = export.state.at.as_ref().map_or("null".to_owned(), |at| at.index.to_string());
         super::print(&format!("{file}: saved the state of {sites} sites at Raft index {index}\n"))

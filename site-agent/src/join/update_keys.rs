@@ -42,7 +42,7 @@ pub(super) fn pin(config: &Path, Keys(keys): &Keys) -> Result<String> {
     }
     let file = Places::of(config).keys;
     let text: String = keys.iter().map(|key| format!("{key} # {}\n", key.id())).collect();
-    service::private_file::replace(&file, text.as_bytes())
+    wire::durable::replace_private(&file, text.as_bytes())
         .and_then(|()| fs::set_permissions(&file, Permissions::from_mode(0o644)))
         .with_context(|| format!("write {}", file.display()))?;
     let ids: Vec<_> = keys.iter().map(Key::id).collect();

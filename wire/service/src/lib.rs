@@ -12,7 +12,6 @@
 //! | [`certificates`] | warnings before certificates expire |
 //! | [`metrics`] | metrics for Prometheus |
 //! | [`disk_calls`] | calls to a disk that may hang |
-//! | [`private_file`] | replaces a file atomically, readable only by this user |
 //! | [`secret_memory`] | keeps keys out of swap space and core dumps |
 //! | [`recent_log`] | the last lines of the log, for a support desk |
 //! | [`reload`] | reloads the configuration file at a signal |
@@ -32,7 +31,6 @@ pub mod exit;
 pub mod failpoint;
 mod log_lines;
 pub mod metrics;
-pub mod private_file;
 pub mod recent_log;
 pub mod reload;
 pub mod secret_memory;

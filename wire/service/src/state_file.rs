@@ -6,8 +6,9 @@ use std::{fs, io};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use wire::durable;
 
-use crate::{disk_calls, private_file, trial};
+use crate::{disk_calls, trial};
 
 /// The content of a state file: a JSON object, to which the file adds the version of its `format`.
 pub trait VersionedState: Serialize + DeserializeOwned {
@@ -89,20 +90,22 @@ impl<T: VersionedState> StateFile<T> {
 
     /// Replaces the file atomically. It is on disk when this returns, unless a trial holds its new format back.
     pub fn save(&self, content: &T) -> io::Result<()> {
-        self.write(content, private_file::replace)
+        self.write(content, durable::replace_private)
     }
 
     /// Like [`save`](Self::save), for callers that can't wait for the disk: if it hangs, the file is written later. A power
     /// cut may damage the file.
     pub fn save_unsynced(&self, content: &T) -> io::Result<()> {
         self.write(content, |file, text| {
-            disk_calls::replace_eventually(file, text, private_file::replace_unsynced)
+            disk_calls::replace_eventually(file, text, |file, text| {
+                durable::Replacement::private(file, text)?.rename()
+            })
         })
     }
 
     /// Like [`save`](Self::save), but it waits for a second at most. If the disk takes longer, the file is written later.
     pub fn save_in_background(&self, content: &T) -> io::Result<()> {
-        self.write(content, |file, text| disk_calls::replace_eventually(file, text, private_file::replace))
+        self.write(content, |file, text| disk_calls::replace_eventually(file, text, durable::replace_private))
     }
 
     fn write(&self, content: &T, replace: fn(&Path, &[u8]) -> io::Result<()>) -> io::Result<()> {

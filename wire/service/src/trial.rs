@@ -9,8 +9,7 @@ use std::sync::LazyLock;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
-
-use crate::private_file;
+use wire::durable;
 
 static IS_RUNNING: LazyLock<watch::Sender<bool>> = LazyLock::new(watch::Sender::default);
 /// The files that are written when the trial is over. The trial ends while this is locked.
@@ -25,7 +24,7 @@ pub fn begin() {
 pub fn end() {
     let mut held_back = HELD_BACK.lock();
     for (file, text) in std::mem::take(&mut *held_back) {
-        if let Err(error) = private_file::replace(&file, &text) {
+        if let Err(error) = durable::replace_private(&file, &text) {
             tracing::error!(file = %file.display(), %error, "can't save a state file after the trial");
         }
     }

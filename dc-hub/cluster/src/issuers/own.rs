@@ -8,8 +8,8 @@ use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair};
 use enroll::certificate::{check_is_issuer, signing_request};
 use parking_lot::Mutex;
 use service::config::IdentityFiles;
-use service::private_file;
 use wire::IssuerId;
+use wire::durable;
 
 /// In the vault's folder, since the daemon can't write beside its key. Certificate and key share it, so that they are
 /// replaced together.
@@ -83,7 +83,7 @@ impl OwnIssuers {
     /// Blocks until it is on disk.
     pub(super) fn install(&self, issuer: &Issuer) -> Result<()> {
         let text = issuer.authority.certificate_pem().to_owned() + &issuer.authority.key_pem();
-        private_file::replace(&self.file, text.as_bytes())
+        durable::replace_private(&self.file, text.as_bytes())
             .with_context(|| format!("write {}", self.file.display()))?;
         *self.granted.lock() = Some(issuer.authority.clone());
         Ok(())

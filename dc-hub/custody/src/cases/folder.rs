@@ -110,8 +110,7 @@ impl Folder {
     /// Makes the names of its files durable, and its own.
     pub(super) async fn sync(&self) -> io::Result<()> {
         let path = self.0.clone();
-        off_runtime(move || path.ancestors().take(3).try_for_each(|folder| File::open(folder)?.sync_all()))
-            .await
+        off_runtime(move || path.ancestors().take(3).try_for_each(wire::durable::sync_folder)).await
     }
 
     /// The note goes last, so that an interrupted removal is taken up again.

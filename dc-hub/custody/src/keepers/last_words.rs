@@ -97,7 +97,7 @@ impl LastWords {
     }
 
     fn save(&self, file: &Path) -> std::io::Result<()> {
-        service::private_file::replace(file, &zstd::encode_all(&serde_json::to_vec(self)?[..], 1)?)
+        wire::durable::replace_private(file, &zstd::encode_all(&serde_json::to_vec(self)?[..], 1)?)
     }
 }
 

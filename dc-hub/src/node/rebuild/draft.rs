@@ -88,7 +88,7 @@ impl Draft {
     }
 
     fn write(&self, text: &str) -> Result<()> {
-        service::private_file::replace(&self.file, text.as_bytes())
+        wire::durable::replace_private(&self.file, text.as_bytes())
             .with_context(|| format!("write {}", self.file.display()))
     }
 

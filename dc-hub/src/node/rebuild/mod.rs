@@ -38,10 +38,10 @@ use futures::future::LocalBoxFuture;
 use people::audit_log;
 use serde::Serialize;
 use service::config::loader;
-use service::private_file;
 use store::{Bucket, Location};
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, value};
 use wire::UnixMicros;
+use wire::durable;
 use wire::transport::Identity;
 
 use crate::node::restore::newer::{Completed, Newer};
@@ -129,7 +129,7 @@ async fn rebuild_from_store(arguments: &RebuildArgs) -> Result<Rebuilt> {
     for (path, bytes) in credentials.missing()? {
         let write = || {
             path.parent().map_or(Ok(()), fs::create_dir_all)?;
-            private_file::replace(&path, &bytes)?;
+            durable::replace_private(&path, &bytes)?;
             installer.hand_over_all(&path)
         };
         write().with_context(|| format!("write {}", path.display()))?;
@@ -294,7 +294,7 @@ fn replace_configuration(file: &Path, text: &str) -> Result<()> {
         if file.exists() && !before.exists() {
             fs::copy(file, &before)?;
         }
-        private_file::replace(file, text.as_bytes())?;
+        durable::replace_private(file, text.as_bytes())?;
         permissions.map_or(Ok(()), |permissions| fs::set_permissions(file, permissions))
     };
     replace().with_context(|| format!("write {}", file.display()))

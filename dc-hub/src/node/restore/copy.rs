@@ -11,10 +11,10 @@ use control_log::{ControlLog, LogBackup};
 use custody::storage::backups::differs_in_substance;
 use decide::NodeId;
 use decide::control::ControlState;
-use service::private_file;
 use service::workers::Worker;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
+use wire::durable;
 
 /// A [`LogBackup`] of [`ControlState::for_later_restore`], compressed with zstd.
 const FILE: &str = "control-copy.zst";
@@ -49,7 +49,7 @@ fn write(vault: &Path, node: NodeId, state: &ControlState) -> Result<()> {
     let mut encoder = zstd::Encoder::new(Vec::new(), 1)?;
     encoder.include_checksum(true)?;
     io::copy(&mut text.as_bytes(), &mut encoder)?;
-    Ok(private_file::replace(&path(vault), &encoder.finish()?)?)
+    Ok(durable::replace_private(&path(vault), &encoder.finish()?)?)
 }
 
 /// A node that is catching up leaves a later copy alone.

@@ -11,7 +11,7 @@ use enroll::authority::{CertificateAuthority, ISSUER_FILES, ROOT_FILES};
 use enroll::client;
 use enroll::install::{Credentials, Installer, toml_string};
 use enroll::messages::{HubNodeInfo, MachineKind};
-use service::private_file;
+use wire::durable;
 use wire::transport::CertificateSubject;
 
 /// Creates the authorities, with the root's key in `offline` only. Returns what to tell the operator.
@@ -70,8 +70,8 @@ fn save(dir: &Path, authorities: [([&str; 2], &CertificateAuthority); 2]) -> std
     std::fs::create_dir_all(dir)?;
     DirBuilder::new().mode(0o700).create(&folder)?;
     for ([certificate, key], authority) in authorities {
-        private_file::replace(&folder.join(certificate), authority.certificate_pem().as_bytes())?;
-        private_file::replace(&folder.join(key), authority.key_pem().as_bytes())?;
+        durable::replace_private(&folder.join(certificate), authority.certificate_pem().as_bytes())?;
+        durable::replace_private(&folder.join(key), authority.key_pem().as_bytes())?;
     }
     Ok(())
 }

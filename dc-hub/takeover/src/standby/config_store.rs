@@ -17,8 +17,8 @@ use prost::Message;
 use recorder::recording::camera::{DeviceRegistry, FailedLoginLimit};
 use recorder::settings::StandbyConfig;
 use recorder::settings::standby_config::InvalidStandbyConfig;
-use service::private_file;
 use tokio::sync::{mpsc, watch};
+use wire::durable;
 use wire::seal::{OpeningKey, SealError, SealingKey};
 use wire::transport::SiteCertificate;
 use wire::{UnixMicros, proto};
@@ -294,7 +294,7 @@ fn read(
 fn write(file: &Path, bytes: &[u8]) -> Result<(), StandbyConfigStoreError> {
     let io =
         |source| StandbyConfigStoreError::Io { what: "write configuration", path: file.to_owned(), source };
-    private_file::replace(file, bytes).map_err(io)
+    durable::replace_private(file, bytes).map_err(io)
 }
 
 #[cfg(test)]

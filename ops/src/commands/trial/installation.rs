@@ -71,7 +71,7 @@ impl Installation {
     pub(super) fn record(&mut self, cameras: &[&Camera]) -> anyhow::Result<()> {
         let sections = init::camera_sections(cameras.iter().map(|camera| &camera.planned));
         let text = format!("{}{sections}", self.site_config);
-        service::private_file::replace(&self.site.config, text.as_bytes()).context("write site.toml")?;
+        wire::durable::replace_private(&self.site.config, text.as_bytes()).context("write site.toml")?;
         if self.site.is_started() { self.site.reload() } else { self.site.start(&self.folder) }
     }
 

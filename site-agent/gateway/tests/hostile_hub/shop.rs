@@ -164,7 +164,7 @@ fn issue(
     let (pair, certificate, key) =
         (wire::new_key().unwrap(), stem.with_extension("pem"), stem.with_extension("key"));
     fs::write(&certificate, authority.sign_identity(subject, &pair, from..from + 90 * DAY).unwrap()).unwrap();
-    service::private_file::replace(&key, pair.serialize_pem().as_bytes()).unwrap();
+    wire::durable::replace_private(&key, pair.serialize_pem().as_bytes()).unwrap();
     Identity::load(&stem.with_file_name("ca.pem"), &certificate, &key).unwrap()
 }
 

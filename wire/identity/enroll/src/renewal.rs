@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use service::config::IdentityFiles;
-use service::private_file;
 use service::workers::Worker;
 use wire::backoff::Backoff;
 use wire::dial::ATTEMPT_TIMEOUT;
+use wire::durable;
 use wire::race::race;
 use wire::text::format_error_chain;
 use wire::transport::{
@@ -169,7 +169,7 @@ fn check(certificates: &Certificates, files: &IdentityFiles) -> Result<()> {
 }
 
 fn write(file: &Path, text: &str) -> Result<()> {
-    private_file::replace(file, text.as_bytes()).with_context(|| format!("write {}", file.display()))
+    durable::replace_private(file, text.as_bytes()).with_context(|| format!("write {}", file.display()))
 }
 
 /// The identity is written last, so that an interrupted renewal is repeated.

@@ -151,7 +151,7 @@ pub async fn download(bucket: &Bucket, keyring: &Keyring, dir: &Path) -> Result<
         let bytes = |files: &BTreeMap<String, AuditFile>| files.values().map(|file| file.length).sum::<u64>();
         for (file, copy) in copies.into_values().max_by_key(bytes).unwrap_or_default() {
             match open_compressed(keyring, &copy.name(), &bucket.get(&copy.name()).await?) {
-                Ok(bytes) => service::private_file::replace(&folder.join(file), &bytes)
+                Ok(bytes) => wire::durable::replace_private(&folder.join(file), &bytes)
                     .with_context(|| format!("write to {}", folder.display()))?,
                 Err(error) => damaged.push(format!("a part of the audit log is lost: {error:#}")),
             }
