@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::preview::FragmentPreview;
-use media::proof::{DeclaredGap, GapProof, ProofDocument, SegmentProof, hex};
+use media::proof::{DeclaredGap, GapProof, ProofDocument, SegmentProof};
 use media::read::Header;
 use media::{
     ArrivalTime, AudioCodec, AudioFrame, AudioTrack, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec,
@@ -218,20 +218,20 @@ fn exported(recorder: &Signer, node: &Signer) -> Vec<u8> {
         origin: ledger.origin,
         segment: SegmentNumber(0),
         seq: Some(first.seq),
-        entry: Some(hex(entry.bytes())),
+        entry: Some(hex::encode(entry.bytes())),
         head_before: Some(first.head_before.to_string()),
         fragments: (1, 3),
         shown_us: (from_us, to_us),
         receipt: node
             .sign_receipt(first, &entry, at)
-            .map(|receipt| hex(&prost::Message::encode_to_vec(&receipt))),
+            .map(|receipt| hex::encode(prost::Message::encode_to_vec(&receipt))),
     };
     let second = EntryPlace { seq: Seq(1), head_before: first.head_before.after(entry.bytes()), ..first };
     let gap = Gap { start_us: to_us, end_us, cause: GapCause::CameraDown.into(), detail: String::new() };
     let gap_entry = GapProof {
         origin: ledger.origin,
         seq: second.seq,
-        entry: hex(recorder.sign_entry(second, Entry::new(at, Kind::Gap(gap))).bytes()),
+        entry: hex::encode(recorder.sign_entry(second, Entry::new(at, Kind::Gap(gap))).bytes()),
         head_before: second.head_before.to_string(),
         receipt: None,
     };

@@ -7,9 +7,7 @@ use anyhow::{Context, ensure};
 use api::footage::rfc3339;
 use holdfast_tests::cluster::{self, CAMERA};
 use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
-use media::proof::hex;
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 use testbed::rig::{Daemon, eventually, programs};
 use wire::UnixMicros;
 use wire::clock::wall;
@@ -163,7 +161,7 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
         ensure!(at_site["files"][0]["check"]["verdict"] == "verified", "{at_site:#}");
         let link = shop.holdfast("case link 2026/1187 --recipient Precinct-4")?;
         let report = format!("{}/files/report.html", text(&link["path"])?.trim_start_matches("/api/v1"));
-        ensure!(hex(&Sha256::digest(shop.download(&report)?)) == text(&at_site["report"]["sha256"])?);
+        ensure!(update::sha256(&shop.download(&report)?[..])? == text(&at_site["report"]["sha256"])?);
         shop.holdfast("case delete 2026/1187")?;
         ensure!(shop.download(&report).is_err_and(|error| error.to_string().contains("no such link")));
         scene.rig.stop()
@@ -188,7 +186,7 @@ fn check_files(hub: &Daemon, case: &Value, folder: &Path) -> anyhow::Result<()> 
     for (name, stated) in
         [(text(&video["name"])?, &video["sha256"]), ("report.html", &case["report"]["sha256"])]
     {
-        let sha256 = hex(&Sha256::digest(std::fs::read(folder.join(name))?));
+        let sha256 = update::sha256(std::fs::File::open(folder.join(name))?)?;
         ensure!(
             *stated == *sha256 && logged.contains(&format!("{name}, SHA-256 {sha256}")),
             "{name}: {logged}"

@@ -159,7 +159,7 @@ impl<R: Read, F: Fn()> Read for Verified<R, F> {
         }
         let count = self.source.read(buffer)?;
         self.hash.update(&buffer[..count]);
-        let is_altered = || media::proof::hex(self.hash.clone().finish().as_ref()) != self.file.sha256;
+        let is_altered = || hex::encode(self.hash.clone().finish()) != self.file.sha256;
         if count == 0 || (self.source.limit() == 0 && is_altered()) {
             (self.on_damage)();
             return Err(io::Error::new(io::ErrorKind::InvalidData, format!("{} is damaged", self.file.name)));

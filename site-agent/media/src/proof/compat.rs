@@ -13,7 +13,7 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros}
 use super::boxes::{FileBoxes, proof_in};
 use super::report::Report;
 use super::verify::Check;
-use super::{DeclaredGap, decode_document, fragment_times, rfc3339, unhex};
+use super::{DeclaredGap, decode_document, fragment_times, rfc3339};
 use crate::read::{Header, parse_movie_fragment};
 use crate::sample::samples_hash;
 
@@ -162,7 +162,7 @@ fn check_segment(
     let (Some(entry), Some(seq)) = (&segment.entry, segment.seq) else {
         return Err("it was exported before it was in the ledger, so it can't be proven".to_owned());
     };
-    let bytes = unhex(entry).ok_or("its entry is not valid hex")?;
+    let bytes = hex::decode(entry).map_err(|_| "its entry is not valid hex")?;
     let entry = Entry::decode(bytes.into()).map_err(|error| error.to_string())?;
     let listed = entry.segment().ok_or("its entry doesn't describe a segment")?;
     if SegmentNumber(listed.number) != segment.segment {

@@ -351,14 +351,6 @@ fn decode_document<T: DeserializeOwned>(payload: &[u8], expected: u32) -> Result
     serde_json::from_slice(json).map_err(|error| error.to_string())
 }
 
-pub fn hex(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .flat_map(|byte| [byte >> 4, byte & 15])
-        .map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)]))
-        .collect()
-}
-
 /// A time in UTC, for people.
 pub fn rfc3339(at: UnixMicros) -> String {
     Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.6}"))
@@ -370,13 +362,6 @@ struct Version {
     format: u32,
 }
 
-pub fn unhex(text: &str) -> Option<Vec<u8>> {
-    let digits: Option<Vec<u8>> =
-        text.chars().map(|digit| digit.to_digit(16).and_then(|digit| u8::try_from(digit).ok())).collect();
-    let digits = digits.filter(|digits| digits.len() % 2 == 0)?;
-    Some(digits.as_chunks::<2>().0.iter().map(|pair| pair[0] << 4 | pair[1]).collect())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -384,14 +369,6 @@ mod tests {
     #[test]
     fn instants_are_shown_in_utc() {
         assert_eq!(rfc3339(UnixMicros(1_700_000_000_000_000)), "2023-11-14T22:13:20.000000Z");
-    }
-
-    #[test]
-    fn hex_reads_back() {
-        let bytes: Vec<u8> = (0..=255).collect();
-        assert_eq!(unhex(&hex(&bytes)), Some(bytes));
-        assert_eq!(unhex("0"), None);
-        assert_eq!(unhex("zz"), None);
     }
 
     #[test]

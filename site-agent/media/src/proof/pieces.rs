@@ -13,7 +13,7 @@ use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId};
 
 use super::periods::Period;
 use super::report::{Finding, FindingKind};
-use super::{GapProof, ProofDocument, SegmentProof, fragment_times, unhex};
+use super::{GapProof, ProofDocument, SegmentProof, fragment_times};
 
 /// An entry and its place in a ledger.
 pub(super) struct PlacedEntry<'a> {
@@ -41,8 +41,8 @@ impl<'a> PlacedEntry<'a> {
             site: &document.site,
             ledger: LedgerId { origin: listed.origin, stream: document.stream.clone() },
             seq: listed.seq,
-            head_before: ChainHead::from_bytes(&unhex(listed.head_before)?)?,
-            entry: Entry::decode(unhex(listed.entry)?.into()).ok()?,
+            head_before: ChainHead::from_bytes(&hex::decode(listed.head_before).ok()?)?,
+            entry: Entry::decode(hex::decode(listed.entry).ok()?.into()).ok()?,
             receipt: listed.receipt,
             signer: OnceCell::new(),
         })
@@ -61,7 +61,7 @@ impl<'a> PlacedEntry<'a> {
     /// The node that has received it, and when.
     pub(super) fn receipt(&self) -> Result<Option<(signing::Signatory, i64)>, SignatureError> {
         let Some(receipt) = self.receipt else { return Ok(None) };
-        let receipt = unhex(receipt).and_then(|bytes| Receipt::decode(bytes.as_slice()).ok());
+        let receipt = hex::decode(receipt).ok().and_then(|bytes| Receipt::decode(bytes.as_slice()).ok());
         let receipt = receipt.ok_or(SignatureError::Malformed)?;
         Ok(Some((verify_receipt(self.place(), &self.entry, &receipt)?, receipt.received_us)))
     }

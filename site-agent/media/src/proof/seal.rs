@@ -3,9 +3,9 @@
 use prost::Message;
 use wire::signing::{Authority, Signatory, Signer, verify_document};
 
+use super::ProofDocument;
 use super::completeness::{denies_recording, recorded_but_absent};
 use super::pieces::{GapRecord, Piece};
-use super::{ProofDocument, hex};
 
 impl ProofDocument {
     /// Adds what a verifier needs to know of the authority, and signs. A signer without a key changes nothing.
@@ -58,5 +58,5 @@ pub(super) fn own(signer: &Signer) -> Option<Signatory> {
 /// To be added as the document's last field.
 pub(super) fn signature_of(document: &impl serde::Serialize, signer: &Signer) -> Option<String> {
     let line = serde_json::to_vec(document).ok()?;
-    Some(hex(&signer.sign_document(line.strip_suffix(b"}")?)?.encode_to_vec()))
+    Some(hex::encode(signer.sign_document(line.strip_suffix(b"}")?)?.encode_to_vec()))
 }

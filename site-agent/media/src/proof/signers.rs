@@ -14,7 +14,7 @@ use super::report::{
     Finding, FindingKind, FootageRole, Received, Report, Signatory, SignatoryKind, SignedExport,
     SignedFootage,
 };
-use super::{DeclaredGap, ProofDocument, unhex};
+use super::{DeclaredGap, ProofDocument};
 
 /// The most roots that a document may state. They are limited because each root is tried for each signature.
 const ROOTS_MAX: usize = 16;
@@ -82,7 +82,7 @@ pub(super) fn document_signer(payload: &[u8], signature: Option<&str>) -> Option
     let line_end = payload.iter().rposition(|byte| *byte == b'\n')?;
     let line = &payload[..line_end];
     let signed = line.strip_suffix(format!(",\"signature\":\"{signature}\"}}").as_bytes())?;
-    verify_document(signed, &Signature::decode(unhex(signature)?.as_slice()).ok()?).ok()
+    verify_document(signed, &Signature::decode(hex::decode(signature).ok()?.as_slice()).ok()?).ok()
 }
 
 /// Returns the fingerprints of a document's roots that aren't `trusted`.

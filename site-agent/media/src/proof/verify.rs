@@ -15,7 +15,7 @@ use super::report::{LedgerHead, Report, merged};
 use super::signers::Trust;
 use super::{
     DAMAGED, ProofDocument, SegmentProof, SourcedPeriod, completeness, devices, fragment_times, locate,
-    original_segment_name, rfc3339, signers, uncovered_ranges, unhex,
+    original_segment_name, rfc3339, signers, uncovered_ranges,
 };
 use crate::export::RecordedFragment;
 
@@ -213,7 +213,7 @@ impl Check {
             ));
         };
         let ledger = LedgerId { origin: segment.origin, stream: document.stream.clone() };
-        let bytes = unhex(entry).ok_or("its entry is not valid hex")?;
+        let bytes = hex::decode(entry).map_err(|_| "its entry is not valid hex")?;
         let entry = Entry::decode(bytes.into()).map_err(|error| error.to_string())?;
         let recorded = entry.segment().ok_or("its entry doesn't describe a segment")?;
         let name = original_segment_name(&ledger, &entry).ok_or("its entry names no segment")?;
@@ -284,7 +284,7 @@ impl Check {
         head_before: Option<&str>,
         entry: &Entry,
     ) -> Result<Vec<String>, String> {
-        let before = head_before.and_then(unhex).and_then(|head| ChainHead::from_bytes(&head));
+        let before = head_before.and_then(|head| ChainHead::from_bytes(&hex::decode(head).ok()?));
         let before = before.ok_or("its position in the hash chain is missing")?;
         let mut problems = Vec::new();
         if seq == Seq(0) && before != ChainHead::genesis(ledger) {

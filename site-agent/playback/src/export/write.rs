@@ -9,7 +9,7 @@ use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::proof::{
     DAMAGED, DeclaredCase, DeclaredConflict, DeclaredExport, DeclaredGap, GapProof, MIN_DURATION,
-    ProofDocument, SegmentProof, SourcedPeriod, fragment_times, hex, original_segment_name, uncovered_ranges,
+    ProofDocument, SegmentProof, SourcedPeriod, fragment_times, original_segment_name, uncovered_ranges,
 };
 use media::read::{Header, parse_fragment};
 use prost::Message;
@@ -321,7 +321,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             origin: piece.ledger.origin,
             segment: piece.number,
             seq: piece.seq,
-            entry: entry.as_ref().map(|entry| hex(entry.bytes())),
+            entry: entry.as_ref().map(|entry| hex::encode(entry.bytes())),
             head_before: head_before.map(|head| head.to_string()),
             fragments: (fragment, fragment),
             shown_us: (shown_from, shown_to),
@@ -403,7 +403,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             found.into_iter().filter(overlaps).take(ProofDocument::GAP_ENTRIES_MAX).map(|found| GapProof {
                 origin: found.ledger.origin,
                 seq: found.seq,
-                entry: hex(found.entry.bytes()),
+                entry: hex::encode(found.entry.bytes()),
                 head_before: found.head_before.to_string(),
                 receipt: found.receipt.as_ref().map(receipt_hex),
             });
@@ -426,7 +426,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
 }
 
 fn receipt_hex(receipt: &Receipt) -> String {
-    hex(&receipt.encode_to_vec())
+    hex::encode(receipt.encode_to_vec())
 }
 
 fn proven(conflict: &RecordingOverlap) -> DeclaredConflict {

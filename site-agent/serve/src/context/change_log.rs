@@ -65,7 +65,7 @@ pub(crate) enum Audience {
 
 impl Default for Changes {
     fn default() -> Self {
-        let run: String = wire::clock::random_id().iter().take(4).map(|byte| format!("{byte:02x}")).collect();
+        let run = hex::encode(&wire::clock::random_id()[..4]);
         let clients = Slots::new("event streams", CLIENTS_MAX, CLIENTS_PER_CALLER_MAX);
         Self {
             run,

@@ -32,7 +32,7 @@ impl Token {
         match made {
             Ok(mut file) => {
                 let drawn = [wire::clock::random_id(), wire::clock::random_id()].concat();
-                let text: String = drawn.iter().map(|byte| format!("{byte:02x}")).collect();
+                let text = hex::encode(drawn);
                 let written = file.write_all(text.as_bytes()).and_then(|()| file.sync_all());
                 written.with_context(|| format!("write {}", path.display()))?;
                 Self::new(&text)

@@ -64,9 +64,9 @@ impl Signers<'_> {
         let listed = GapProof {
             origin: ledger.origin,
             seq: Seq(seq),
-            entry: hex(entry.bytes()),
+            entry: hex::encode(entry.bytes()),
             head_before: head_before.to_string(),
-            receipt: receipt.map(|receipt| hex(&receipt.encode_to_vec())),
+            receipt: receipt.map(|receipt| hex::encode(receipt.encode_to_vec())),
         };
         (listed, head_before.after(entry.bytes()))
     }

@@ -7,7 +7,7 @@ use api::footage::{BarSpan, BarState, FileCheck, FileGap, FileVerdict, FootageSo
 use api::status::human;
 use archive::footage_files::{ExportFile, FootageKeys};
 use media::proof::{
-    DeclaredGap, FootageRole, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict, caveats, hex,
+    DeclaredGap, FootageRole, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict, caveats,
     statements, verify_export_with,
 };
 use playback::export::WITHHELD;
@@ -27,7 +27,7 @@ pub(super) struct Checked {
 
 /// SHA-256 rather than BLAKE3, because every operating system can compute it.
 pub(super) fn sha256(bytes: &[u8]) -> String {
-    hex(digest(&SHA256, bytes).as_ref())
+    hex::encode(digest(&SHA256, bytes))
 }
 
 struct Hashing {
@@ -46,7 +46,7 @@ impl Read for Hashing {
 pub(super) fn sha256_of_file(keys: &FootageKeys, path: &Path) -> io::Result<String> {
     let mut hashing = Hashing { file: ExportFile::open(keys, path)?, context: Context::new(&SHA256) };
     io::copy(&mut hashing, &mut io::sink())?;
-    Ok(hex(hashing.context.finish().as_ref()))
+    Ok(hex::encode(hashing.context.finish()))
 }
 
 pub(super) fn read_back(keys: &FootageKeys, path: &Path, authority: Authority) -> io::Result<Checked> {
@@ -55,7 +55,7 @@ pub(super) fn read_back(keys: &FootageKeys, path: &Path, authority: Authority) -
     let report = verify_export_with(BufReader::with_capacity(BUFFER_BYTES, &mut hashing), &trust);
     // A check that fails may not read to the end.
     io::copy(&mut hashing, &mut io::sink())?;
-    Ok(Checked { report, sha256: hex(hashing.context.finish().as_ref()) })
+    Ok(Checked { report, sha256: hex::encode(hashing.context.finish()) })
 }
 
 pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {

@@ -171,7 +171,7 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
     };
     let time_zone = time_zone(shared, &site, new.time_zone.as_deref());
     Ok(Job {
-        id: wire::clock::random_id().iter().take(8).map(|byte| format!("{byte:02x}")).collect(),
+        id: hex::encode(&wire::clock::random_id()[..8]),
         site,
         streams,
         other_streams: new.other_streams,

@@ -1,6 +1,6 @@
 //! What the page says about intact files, and what it accepts in its form.
 
-use media::proof::{DeclaredCase, DeclaredExport, FootageRole, Trust, Verdict, hex};
+use media::proof::{DeclaredCase, DeclaredExport, FootageRole, Trust, Verdict};
 use media::seekable::wrap;
 use prost::Message;
 use rcgen::KeyPair;
@@ -121,7 +121,7 @@ async fn footage_that_reached_the_hub_late_is_named() {
     let mut draft = shop.genuine();
     let placed = Placed::of(&draft.document.segments[1]);
     let receipt = shop.ours.node.forge_receipt(placed.place(), &placed.entry, at(3600.0));
-    draft.document.segments[1].receipt = Some(hex(&receipt.encode_to_vec()));
+    draft.document.segments[1].receipt = Some(hex::encode(receipt.encode_to_vec()));
     let words = words(&draft.export(&shop.ours.node).bytes(), &shop.ours.by_ca(), Verdict::Verified);
     assert_says(&words, &["reached the hub late", "hub-1 at 2023-11-14 23:13:20.000 UTC.\nLATE"]);
     assert_eq!(words.matches("LATE").count(), 1, "{words}");
@@ -151,7 +151,7 @@ async fn footage_that_is_dated_after_its_arrival_is_named() {
     let mut draft = shop.genuine();
     let placed = Placed::of(&draft.document.segments[1]);
     let receipt = shop.ours.node.forge_receipt(placed.place(), &placed.entry, at(-3600.0));
-    draft.document.segments[1].receipt = Some(hex(&receipt.encode_to_vec()));
+    draft.document.segments[1].receipt = Some(hex::encode(receipt.encode_to_vec()));
     let words = words(&draft.export(&shop.ours.node).bytes(), &shop.ours.by_ca(), Verdict::Verified);
     assert_says(&words, &["dated after it reached the hub", "hub-1 at 2023-11-14 21:13:20.000 UTC.\nEARLY"]);
     assert_eq!(words.matches("EARLY").count(), 1, "{words}");

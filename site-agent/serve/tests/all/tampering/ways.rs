@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use media::proof::FindingKind::{self, *};
-use media::proof::{DAMAGED, Trust, hex, unhex};
+use media::proof::{DAMAGED, Trust};
 use prost::Message;
 use rand::RngExt;
 use rand::rngs::Xoshiro256PlusPlus;
@@ -158,7 +158,7 @@ fn add_receipt(draft: &mut Draft, segment: usize, by: &Machine) {
 /// Another content with the old signature.
 fn rewritten(entry: &Entry, kind: Kind) -> String {
     let signature = Signature::decode(entry.signature().clone()).unwrap();
-    hex(with_signature(Entry::new(entry.at(), kind), &signature).bytes())
+    hex::encode(with_signature(Entry::new(entry.at(), kind), &signature).bytes())
 }
 
 fn flip_a_sample(forger: &mut Forger<'_>) -> Tampering {
@@ -287,10 +287,10 @@ fn edit_a_receipt(forger: &mut Forger<'_>) -> Tampering {
     let all = &mut draft.document.segments;
     match forger.among(0..3) {
         0 => {
-            let genuine = unhex(all[segment].receipt.as_ref().unwrap()).unwrap();
+            let genuine = hex::decode(all[segment].receipt.as_ref().unwrap()).unwrap();
             let mut receipt = Receipt::decode(genuine.as_slice()).unwrap();
             receipt.received_us -= forger.random.random_range(1..1_000_000_000);
-            all[segment].receipt = Some(hex(&receipt.encode_to_vec()));
+            all[segment].receipt = Some(hex::encode(receipt.encode_to_vec()));
         }
         1 => all[segment].receipt = all[(segment + 1) % SEGMENTS].receipt.clone(),
         _ => add_receipt(&mut draft, segment, &forger.shop.ours.recorder),

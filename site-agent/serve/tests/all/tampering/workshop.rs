@@ -9,7 +9,7 @@ use archive::unfinished::NoUnfinishedSegments;
 use bytes::Bytes;
 use media::SegmenterOutput;
 use media::export::{Exporter, find_proof, proof_box};
-use media::proof::{DeclaredGap, ProofDocument, SegmentProof, Trust, fragment_times, hex, unhex};
+use media::proof::{DeclaredGap, ProofDocument, SegmentProof, Trust, fragment_times};
 use media::read::Header;
 use playback::StreamFootage;
 use playback::export::export_range;
@@ -153,8 +153,8 @@ impl Placed {
             site: site(),
             ledger: LedgerId { origin, stream: stream() },
             seq,
-            head_before: ChainHead::from_bytes(&unhex(head_before).unwrap()).unwrap(),
-            entry: Entry::decode(unhex(entry).unwrap().into()).unwrap(),
+            head_before: ChainHead::from_bytes(&hex::decode(head_before).unwrap()).unwrap(),
+            entry: Entry::decode(hex::decode(entry).unwrap().into()).unwrap(),
         }
     }
 
@@ -165,7 +165,7 @@ impl Placed {
     /// In hex, for a second after the entry was written. Any machine will do.
     pub(super) fn receipt(&self, by: &Machine) -> String {
         let received = self.entry.at() + Duration::from_secs(1);
-        hex(&by.forge_receipt(self.place(), &self.entry, received).encode_to_vec())
+        hex::encode(by.forge_receipt(self.place(), &self.entry, received).encode_to_vec())
     }
 }
 
@@ -213,7 +213,7 @@ impl Workshop {
         let listed = &mut draft.document.segments[segment];
         (listed.origin, listed.seq, listed.receipt) = (ledger.origin, Some(place.seq), None);
         listed.head_before = Some(place.head_before.to_string());
-        listed.entry = Some(hex(sign(place, entry).bytes()));
+        listed.entry = Some(hex::encode(sign(place, entry).bytes()));
         draft
     }
 }
