@@ -7,6 +7,7 @@ use api::defaults;
 use input::address_range::AddressRange;
 use service::config::check::EnumSetting;
 use service::config::choices::{Controller, Tier};
+use toml_writer::{ToTomlValue, TomlStringBuilder};
 use wire::discover::HubAddress;
 use wire::{ReplicationMode, SiteId};
 
@@ -157,18 +158,7 @@ fn fill(template: &str, values: &[(&str, String)]) -> String {
 }
 
 pub(super) fn quote(text: &str) -> String {
-    let mut quoted = String::from('"');
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => quoted.extend(['\\', letter]),
-            control if control.is_control() => {
-                let _ = write!(quoted, "\\u{:04X}", u32::from(control));
-            }
-            letter => quoted.push(letter),
-        }
-    }
-    quoted.push('"');
-    quoted
+    TomlStringBuilder::new(text).as_basic().to_toml_value()
 }
 
 #[cfg(test)]
@@ -182,6 +172,6 @@ mod tests {
 
     #[test]
     fn strings_survive_toml() {
-        assert_eq!(quote("a\"b\\c\n\u{7f}ü@"), "\"a\\\"b\\\\c\\u000A\\u007Fü@\"");
+        assert_eq!(quote("a\"b\\c\n\u{7f}ü@"), "\"a\\\"b\\\\c\\n\\u007Fü@\"");
     }
 }

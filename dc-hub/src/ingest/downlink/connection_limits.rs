@@ -147,7 +147,7 @@ impl Handshake {
 /// IPv6 addresses are counted by /64 network.
 fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
-        IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
+        IpAddr::V6(address) => input::address::machine_network(address).addr().into(),
         address @ IpAddr::V4(_) => address,
     }
 }

@@ -154,7 +154,7 @@ fn text_of(members: &Map<String, Value>, name: &str) -> Result<Option<String>, S
     match members.get(name) {
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) => {
-            let text = text.trim_start_matches('\u{feff}').trim();
+            let text = input::pasted::line(text).trim();
             Ok((!text.is_empty()).then(|| text.to_owned()))
         }
         Some(Value::Number(number)) => Ok(Some(number.to_string())),

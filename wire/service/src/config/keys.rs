@@ -142,33 +142,10 @@ impl<'de> IntoDeserializer<'de, Error> for KeyFinder<'_> {
 pub fn closest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     // Up to a third of the letters may be wrong.
     let limit = (word.chars().count() / 3).max(1);
-    let near = known.into_iter().map(|known| (distance(word, known), known));
+    let near = known.into_iter().map(|known| (strsim::osa_distance(word, known), known));
     near.filter(|(distance, _)| *distance <= limit)
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, known)| known)
-}
-
-/// The edit distance: letters inserted, removed or replaced, or neighbouring letters swapped.
-fn distance(from: &str, to: &str) -> usize {
-    let (from, to): (Vec<char>, Vec<char>) = (from.chars().collect(), to.chars().collect());
-    // rows[i][j]: the distance between the first i letters of `from` and the first j of `to`.
-    let mut rows = vec![vec![0; to.len() + 1]; from.len() + 1];
-    for i in 0..=from.len() {
-        for j in 0..=to.len() {
-            rows[i][j] = if i == 0 || j == 0 {
-                i + j
-            } else {
-                let replaced = rows[i - 1][j - 1] + usize::from(from[i - 1] != to[j - 1]);
-                let swapped = if i > 1 && j > 1 && from[i - 1] == to[j - 2] && from[i - 2] == to[j - 1] {
-                    rows[i - 2][j - 2] + 1
-                } else {
-                    usize::MAX
-                };
-                replaced.min(swapped).min(rows[i - 1][j] + 1).min(rows[i][j - 1] + 1)
-            };
-        }
-    }
-    rows[from.len()][to.len()]
 }
 
 #[cfg(test)]
@@ -190,7 +167,5 @@ mod tests {
         assert_eq!(closest("dirr", known), Some("dir"));
         assert_eq!(closest("retention", known), None);
         assert_eq!(closest("nmae", ["id", "name"]), Some("name"));
-        assert_eq!(distance("abc", ""), 3);
-        assert_eq!(distance("kitten", "sitting"), 3);
     }
 }
