@@ -1,12 +1,12 @@
 //! `site-agent decrypt`: plain copies of a pulled disk's footage.
 
 use anyhow::{Context, ensure};
-use api::period::rfc3339;
 use archive::decrypt::{DecryptReport, Names, Selection, decrypt};
 use arguments::site::DecryptArgs;
 use enroll::recovery_key::RecoveryKey;
 use input::time::{Moment, Role};
 use wire::UnixMicros;
+use wire::time::rfc3339;
 
 pub(crate) fn run(arguments: &DecryptArgs) -> anyhow::Result<bool> {
     service::cli::init_logging();

@@ -10,6 +10,7 @@ use serde::Serialize;
 use ureq::http::HeaderMap;
 use url::form_urlencoded::Serializer;
 use wire::UnixMicros;
+use wire::time::rfc3339;
 
 use super::camera::{CameraArgs, SelectedStream};
 use super::common::CommonArgs;
@@ -17,7 +18,7 @@ use super::export_advice::Advice;
 use super::part_file::PartFile;
 use super::range::Range;
 use super::target;
-use super::time::{Clock, FORMS, in_query, rfc3339};
+use super::time::{Clock, FORMS, in_query};
 use super::{bar, coverage, print, print_json, verify};
 use crate::client::{ApiError, Client, Lost, clean};
 

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use api::footage::{Bars, CameraList};
 use wire::UnixMicros;
+use wire::time::rfc3339;
 
 use super::camera::SelectedStream;
 use super::human;
-use super::time::{in_query, rfc3339};
+use super::time::in_query;
 use crate::client::{Client, clean};
 
 /// The ways to get what an export lacks. A question that the daemon doesn't answer only leaves a way out.

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use api::status::{Backlog, FootagePeriod, LossReason, RestoreProgress, UnsentFootage, UnstoredFootage};
+use wire::time::rfc3339;
 use wire::{SiteId, UnixMicros};
 
 use super::common::CommonArgs;
 use super::human;
 use super::table::{Table, cell, number};
-use super::time::rfc3339;
 use super::{colours, print, progress};
 use crate::client::{Client, Verbatim, clean};
 

@@ -2,9 +2,10 @@
 
 use api::status::{CameraRecording, CurrentRecorder, RecorderKind, SiteRecording};
 use serde::Serialize;
+use wire::time::rfc3339;
 
 use super::human;
-use super::time::{Clock, rfc3339};
+use super::time::Clock;
 
 /// A camera in the JSON output; scripts rely on its keys.
 #[derive(Serialize)]

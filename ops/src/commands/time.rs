@@ -1,7 +1,6 @@
 //! Reads and shows times, in this machine's time zone.
 
 use anyhow::Context;
-pub(super) use api::footage::rfc3339;
 use input::time::{Moment, Role};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
@@ -102,7 +101,7 @@ impl Clock {
 /// For a query. A daemon takes a number before March 1973 for seconds or milliseconds, and a clock that was reset shows such times.
 pub(super) fn in_query(at: UnixMicros) -> String {
     const LEAST_MICROS: i64 = 100_000_000_000_000;
-    if at.0 < LEAST_MICROS { api::footage::rfc3339(at) } else { at.0.to_string() }
+    if at.0 < LEAST_MICROS { wire::time::rfc3339(at) } else { at.0.to_string() }
 }
 
 pub(super) fn micros(moment: &Moment) -> UnixMicros {

@@ -16,10 +16,11 @@ use serde_json::{Value, json};
 use wire::UnixMicros;
 use wire::signing::{Authority, Fingerprint, RecorderPublicKey};
 use wire::time::ClockOffset;
+use wire::time::rfc3339;
 
 use super::coverage::{frames_lost, recorded_twice, source_description, span_description};
 use super::table::{Table, cell, number};
-use super::time::{Clock, rfc3339};
+use super::time::Clock;
 use super::{bar, human, print, print_json};
 use crate::client::clean;
 

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use api::footage::rfc3339;
 use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
 use serde_json::json;
 use testbed::rig::{CameraPlan, eventually};
 use wire::ReplicationMode;
+use wire::time::rfc3339;
 
 use super::cases::{text, visit};
 

@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use api::footage::rfc3339;
 use holdfast_tests::cluster::{self, CAMERA};
 use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
 use serde_json::{Value, json};
 use testbed::rig::{Daemon, eventually, programs};
 use wire::UnixMicros;
 use wire::clock::wall;
+use wire::time::rfc3339;
 
 const DAY_US: i64 = 86_400_000_000;
 

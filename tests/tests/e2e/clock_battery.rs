@@ -62,7 +62,7 @@ fn footage_of_boots_without_a_line_is_found_and_says_what_is_known_of_its_time()
 }
 
 fn coverage(scene: &Scene, side: Side, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<Value> {
-    let [from, to] = [from, to].map(media::proof::rfc3339);
+    let [from, to] = [from, to].map(wire::time::rfc3339);
     scene.client(side, 0)?.get(&format!("{}/coverage?from={from}&to={to}", scene.camera_path(0, "till-1")))
 }
 
@@ -88,7 +88,7 @@ fn record(scene: &Scene, stored: (UnixMicros, UnixMicros)) -> anyhow::Result<(Un
 }
 
 fn export(scene: &Scene, side: Side, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<Value> {
-    let [from, to] = [from, to].map(media::proof::rfc3339);
+    let [from, to] = [from, to].map(wire::time::rfc3339);
     let file = scene.file(&format!("{side:?}-{from}.mp4"));
     let file = file.to_str().context("a path in UTF-8")?;
     scene.holdfast(side, 0, &["export", "shop-1/till-1", "--from", &from, "--to", &to, "-o", file])

@@ -4,12 +4,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use api::footage::rfc3339;
 use holdfast_tests::cluster::{CAMERA, Cluster, play_in};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
 use testbed::rig::{CameraPlan, Daemon, eventually, programs};
 use wire::clock::wall;
+use wire::time::rfc3339;
 use wire::{ReplicationMode, UnixMicros};
 
 use super::case_copies::{maker_first, three_nodes};

@@ -98,7 +98,7 @@ fn followed(
 
 /// The till's token imports the first rows one by one, and an operator all of them in bulk, far beyond a till's burst.
 fn import_journal(till: Till<'_>, journal: &Path, token_file: &Path) -> anyhow::Result<()> {
-    let at = api::footage::rfc3339(wire::clock::wall());
+    let at = wire::time::rfc3339(wire::clock::wall());
     let write = |rows: usize| {
         let rows: String = (0..rows).map(|number| format!("{at},void,{number}\n")).collect();
         std::fs::write(journal, format!("time,kind,receipt\n{rows}"))

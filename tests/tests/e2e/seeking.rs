@@ -34,7 +34,7 @@ fn export(
     flags: &[&str],
 ) -> anyhow::Result<Exported> {
     let file = scene.file(&format!("{side:?}{}.mp4", flags.concat()));
-    let [from, to] = [range.0, range.1].map(media::proof::rfc3339);
+    let [from, to] = [range.0, range.1].map(wire::time::rfc3339);
     let arguments = ["export", "shop-1/till-1", "--from", &from, "--to", &to, "-o", &file.to_string_lossy()];
     let result = scene.holdfast(side, 0, &[&arguments[..], flags].concat())?;
     Ok(Exported { file, result })

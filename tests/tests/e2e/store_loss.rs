@@ -5,9 +5,9 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_with_store};
 use holdfast_tests::scene::PATIENCE;
-use media::proof::rfc3339;
 use serde_json::{Value, json};
 use testbed::rig::{Daemon, StoreKind, TestStore, eventually, wait_until};
+use wire::time::rfc3339;
 
 use super::store_moves::{NOTHING_LOST, Period, await_move, await_playable};
 use super::store_status::await_status;

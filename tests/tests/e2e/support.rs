@@ -142,7 +142,7 @@ fn the_log_reaches_back_before_a_crash_and_no_secret_is_in_it_or_in_the_report()
         scene.rig.start_agent(0)?;
         let log = await_start(hub, "had crashed or was killed")?;
         let first = log["lines"][0].as_str().context("no line")?;
-        ensure!(first < media::proof::rfc3339(crashed).as_str(), "it begins with {first}");
+        ensure!(first < wire::time::rfc3339(crashed).as_str(), "it begins with {first}");
         ensure!(
             log["machine"]["memory_bytes"].as_u64() > Some(0) && log["disks"][0]["in_use"] == true,
             "{log}"

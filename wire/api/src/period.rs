@@ -1,8 +1,8 @@
 //! Times as the API writes them.
 
-use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use wire::time::rfc3339;
 use wire::{TimeRange, UnixMicros};
 
 /// A range of time, in both forms.
@@ -28,9 +28,4 @@ impl From<TimeRange> for Period {
     fn from(range: TimeRange) -> Self {
         Self::new(range.start, range.end)
     }
-}
-
-/// In UTC, with microseconds.
-pub fn rfc3339(at: UnixMicros) -> String {
-    Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.6}"))
 }

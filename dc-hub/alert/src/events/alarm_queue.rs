@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::events::{EventDetails, EventId, EventSource, TypedEvent, kinds};
-use api::footage::rfc3339;
 use decide::control::alarms::{ALARMS_MAX, Alarm, AlarmEvents, Alarms, EVENT_AGE_MAX, KINDS_MAX, Sighting};
 use wire::text::excerpt;
+use wire::time::rfc3339;
 use wire::{SiteId, UnixMicros};
 
 use super::EventFilter;

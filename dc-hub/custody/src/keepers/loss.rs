@@ -6,6 +6,7 @@ use api::control::{LossExtent, LostFootage};
 use api::status::HoldFinding;
 use decide::NodeId;
 use decide::control::{ControlState, FootagePeriod, HoldId, HoldSpec};
+use wire::time::rfc3339_seconds;
 use wire::{SiteId, UnixMicros};
 
 #[derive(Debug)]
@@ -79,9 +80,12 @@ fn what_the_store_has(unstored: FootagePeriod, has_all_acknowledged: bool) -> St
     match (unstored.has_unknown_start(), has_all_acknowledged) {
         (true, _) => "; but not what the node had uploaded to the store".to_owned(),
         (false, true) => {
-            format!("; only unacknowledged footage since {} is not in the store", time(unstored.from))
+            format!(
+                "; only unacknowledged footage since {} is not in the store",
+                rfc3339_seconds(unstored.from)
+            )
         }
-        (false, false) => format!("; footage before {} is in the store", time(unstored.from)),
+        (false, false) => format!("; footage before {} is in the store", rfc3339_seconds(unstored.from)),
     }
 }
 
@@ -104,9 +108,14 @@ fn of_site(site: &SiteId, period: FootagePeriod, at_site: Option<Option<UnixMicr
         Some(Some(since)) => {
             let until = period.until.map_or(since, |until| until.min(since));
             let what = match from {
-                Some(from) => format!("footage from {} to {} is lost", time(from), time(until)),
+                Some(from) => {
+                    format!("footage from {} to {} is lost", rfc3339_seconds(from), rfc3339_seconds(until))
+                }
                 None => {
-                    format!("footage from before {} is lost (how much the node had is unknown)", time(until))
+                    format!(
+                        "footage from before {} is lost (how much the node had is unknown)",
+                        rfc3339_seconds(until)
+                    )
                 }
             };
             (LossExtent::Period, Some(until), format!("{what}, and the site sends again what came later"))
@@ -121,10 +130,6 @@ fn of_site(site: &SiteId, period: FootagePeriod, at_site: Option<Option<UnixMicr
         holds: Vec::new(),
         message: format!("{site}: {what}"),
     }
-}
-
-fn time(at: UnixMicros) -> String {
-    jiff::Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.0}"))
 }
 
 #[cfg(test)]

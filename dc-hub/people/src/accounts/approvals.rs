@@ -8,7 +8,6 @@ use access::{
 };
 use api::Outcome;
 use api::accounts::{ApprovalId, ApprovalList, ApprovalView, Approver, Changed};
-use api::footage::rfc3339;
 use api::status::human;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
@@ -18,6 +17,7 @@ use serve::{ApiError, Audited, DryRun, ErrorKind, FootageSurvey, Reach, forbidde
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::clock::wall;
+use wire::time::rfc3339;
 
 use super::http::App;
 use super::{AccountError, AccountService};

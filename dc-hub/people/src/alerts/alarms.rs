@@ -100,7 +100,7 @@ async fn acknowledge_alarm(
     let (by, note) =
         alarm.acknowledged.as_ref().map_or((caller.name(), ""), |one| (one.by.as_str(), one.note.as_str()));
     let note = if note.is_empty() { String::new() } else { format!(" ({note})") };
-    let began = api::footage::rfc3339(alarm.start_us);
+    let began = wire::time::rfc3339(alarm.start_us);
     let message =
         format!("acknowledged by {by}{note}: {} at {}/{}, {began}", alarm.kind, alarm.site, alarm.camera);
     let details = AuditDetails {

@@ -8,12 +8,12 @@ use alert::events::{AlarmQueue, AlarmRule, EventFilter, EventQueue, first_event}
 use alert::{AlertRule, SiteFacts, StoredSilence};
 use api::alerts::AlertEvent;
 use api::events::TypedEvent;
-use api::footage::rfc3339;
 use archive::{ArchiveReader, EventSearch, NewRecord};
 use decide::control::alarms::AlarmCommand;
 use decide::control::alerts::{AlertCommand, Announcement, Outgoing};
 use service::workers::Workers;
 use tokio::sync::broadcast::error::RecvError;
+use wire::time::rfc3339;
 use wire::{SiteId, TimeRange};
 
 use super::handle::Alerts;

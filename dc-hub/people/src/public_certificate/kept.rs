@@ -95,7 +95,7 @@ impl Store {
     pub(super) fn adopt(&self, certificate: Certificate) -> anyhow::Result<()> {
         let (for_tls, mut state) = (certificate.for_tls()?, self.state.lock());
         if state.kept.certificate.as_ref().is_none_or(|own| own.obtained_us < certificate.obtained_us) {
-            let until = api::footage::rfc3339(certificate.expires_us);
+            let until = wire::time::rfc3339(certificate.expires_us);
             tracing::info!(until, "using a public certificate");
             state.kept.certificate = Some(certificate);
             (state.for_tls, state.is_changed) = (Some(Arc::new(for_tls)), true);

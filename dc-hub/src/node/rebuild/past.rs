@@ -11,6 +11,7 @@ use input::time::Role;
 use jiff::Timestamp;
 use serde::Serialize;
 use store::{Bucket, History, INDEX, IndexObject, Keyring, LockSettings, StoreError, Undone};
+use wire::time::rfc3339_seconds;
 use wire::{SiteId, UnixMicros};
 
 const AT_ONCE: usize = 16;
@@ -49,10 +50,6 @@ pub struct LeftOut {
     pub bytes: u64,
 }
 
-fn shown(time: UnixMicros) -> String {
-    Timestamp::from_second(time.0 / 1_000_000).unwrap_or_default().to_string()
-}
-
 impl Past {
     pub(super) async fn open(bucket: &Bucket, typed: &str, lock: Option<LockSettings>) -> Result<Self> {
         let now = Timestamp::from_microsecond(wire::clock::wall().0)?;
@@ -72,7 +69,7 @@ impl Past {
     }
 
     pub(super) fn context(&self) -> String {
-        format!("can't use the store as it was at {}", shown(self.time))
+        format!("can't use the store as it was at {}", rfc3339_seconds(self.time))
     }
 
     /// Sites may have followed a hub that was rebuilt since, and the new one has to be later than that.
@@ -171,7 +168,7 @@ impl RolledBack {
         );
         let mut text = format!(
             "The store is as it was at {} again: {restored} restored, {hidden} hidden.\n",
-            shown(self.as_of_us)
+            rfc3339_seconds(self.as_of_us)
         );
         if self.left_out.is_empty() {
             return text + "No footage was stored after that.\n";
@@ -181,8 +178,8 @@ impl RolledBack {
             text += &format!(
                 "  {site}: {} from {} to {}\n",
                 human::bytes(*bytes),
-                shown(*from_us),
-                shown(*to_us)
+                rfc3339_seconds(*from_us),
+                rfc3339_seconds(*to_us)
             );
         }
         if self.left_out.len() > SITES_NAMED_MAX {

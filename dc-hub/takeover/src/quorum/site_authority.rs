@@ -8,10 +8,10 @@ use bytes::Bytes;
 use control_log::{ControlLog, Member};
 use decide::control::{ControlState, Drill, DrillKind, HostKind, SiteRecord, StandbyTier};
 use decide::{CameraId, HostId, NodeId, SiteId};
-use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use wire::signing::Signer;
+use wire::time::rfc3339_seconds;
 use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, GatewayCertificate, SiteCertificate};
 use wire::{UnixMicros, proto};
 
@@ -303,13 +303,9 @@ fn revocation(state: &ControlState, shown: &SiteCertificate) -> Option<String> {
         (None, Some(until)) => format!(
             "this certificate of site {site} is revoked: the replacement for a stolen machine needs a \
              certificate issued after {}, see `holdfast site replace` or `holdfast init`",
-            seconds(until + CERTIFICATE_BACKDATE)
+            rfc3339_seconds(until + CERTIFICATE_BACKDATE)
         ),
     })
-}
-
-fn seconds(at: UnixMicros) -> String {
-    Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.0}"))
 }
 
 /// What sites' machines have to do for other sites.

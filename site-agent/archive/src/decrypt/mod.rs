@@ -122,7 +122,7 @@ fn dated_path(path: &Path, recording: &Recording) -> Option<PathBuf> {
     }
     let site_in_path = || SiteId::new(path.strip_prefix("media").ok()?.iter().next()?.to_str()?).ok();
     let site = site_in_path().or_else(|| recording.site.clone())?;
-    let time = api::period::rfc3339(recording.start).get(.."2027-01-03T14:05:00".len())?.replace(':', "-");
+    let time = wire::time::rfc3339(recording.start).get(.."2027-01-03T14:05:00".len())?.replace(':', "-");
     let name = format!("{time}Z_{}-{}.mp4", recording.ledger.origin, recording.number);
     Some(Path::new(site.as_str()).join(recording.ledger.stream.as_str()).join(name))
 }

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use api::events::{Area, Cells, EventDetails, EventId, EventRecord, GRID_ROWS, TypedEvent};
-use api::footage::rfc3339;
+use wire::time::rfc3339;
 use wire::{SiteId, TimeRange, UnixMicros};
 
 /// Three times the interval of an event's records. After that its recorder is taken to have died.

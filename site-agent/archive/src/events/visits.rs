@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::events::{Area, Cells, TypedEvent};
-use api::footage::rfc3339;
+use wire::time::rfc3339;
 use wire::{TimeRange, UnixMicros};
 
 use super::row::{Place, touches};

@@ -8,12 +8,13 @@ use std::io::Read;
 use bytes::Bytes;
 use serde::Deserialize;
 use wire::entry::Entry;
+use wire::time::rfc3339;
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use super::boxes::{FileBoxes, proof_in};
 use super::report::Report;
 use super::verify::Check;
-use super::{DeclaredGap, decode_document, fragment_times, rfc3339};
+use super::{DeclaredGap, decode_document, fragment_times};
 use crate::read::{Header, parse_movie_fragment};
 use crate::sample::samples_hash;
 

@@ -30,7 +30,6 @@ mod verify;
 use std::io::Read;
 use std::time::Duration;
 
-use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use wire::entry::Entry;
@@ -351,11 +350,6 @@ fn decode_document<T: DeserializeOwned>(payload: &[u8], expected: u32) -> Result
     serde_json::from_slice(json).map_err(|error| error.to_string())
 }
 
-/// A time in UTC, for people.
-pub fn rfc3339(at: UnixMicros) -> String {
-    Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.6}"))
-}
-
 /// The fields that all versions have in common.
 #[derive(Deserialize)]
 struct Version {
@@ -365,11 +359,6 @@ struct Version {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn instants_are_shown_in_utc() {
-        assert_eq!(rfc3339(UnixMicros(1_700_000_000_000_000)), "2023-11-14T22:13:20.000000Z");
-    }
 
     #[test]
     fn uncovered_ranges_are_the_complement_of_the_covered_ones() {

@@ -3,11 +3,12 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use wire::time::rfc3339;
 use wire::{OriginId, Seq, UnixMicros};
 
 use super::{
     DeclaredCase, DeclaredClock, DeclaredConflict, DeclaredGap, DeclaredRecorder, OtherDevicePart,
-    SourcedPeriod, rfc3339,
+    SourcedPeriod,
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

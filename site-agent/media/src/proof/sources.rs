@@ -5,9 +5,8 @@
 use std::fmt;
 
 use serde::Serialize;
+use wire::time::rfc3339;
 use wire::{OriginKind, UnixMicros};
-
-use super::rfc3339;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]

@@ -6,6 +6,7 @@ use std::io::Read;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::Segment;
+use wire::time::rfc3339;
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::boxes::FileBoxes;
@@ -15,7 +16,7 @@ use super::report::{LedgerHead, Report, merged};
 use super::signers::Trust;
 use super::{
     DAMAGED, ProofDocument, SegmentProof, SourcedPeriod, completeness, devices, fragment_times, locate,
-    original_segment_name, rfc3339, signers, uncovered_ranges,
+    original_segment_name, signers, uncovered_ranges,
 };
 use crate::export::RecordedFragment;
 

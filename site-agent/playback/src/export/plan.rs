@@ -8,7 +8,7 @@ use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
 use archive::{ArchiveError, ArchiveReader};
 use bytes::Bytes;
 use media::proof::{
-    DAMAGED, DeclaredClock, DeclaredRecorder, MIN_DURATION, SourcedPeriod, TAIL, fragment_times, rfc3339,
+    DAMAGED, DeclaredClock, DeclaredRecorder, MIN_DURATION, SourcedPeriod, TAIL, fragment_times,
 };
 use media::read::Header;
 use media::{AudioTrack, VideoCodec};
@@ -16,6 +16,7 @@ use timeline::Timeline;
 use timeline::coverage::{RecordingCompleteness, RecordingOverlap, Span, SpanKind};
 use timeline::others::OtherArchives;
 use wire::proto::{GapCause, Segment};
+use wire::time::rfc3339;
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::ExportError;

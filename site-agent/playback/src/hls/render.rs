@@ -1,6 +1,6 @@
 //! The text of a playlist.
 
-use media::proof::rfc3339;
+use wire::time::rfc3339;
 use wire::{OriginKind, TimeRange};
 
 use crate::playlist::{Playlist, SECOND_90K};

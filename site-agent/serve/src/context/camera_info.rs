@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::footage::{CameraCounts, Footage, SiteFigures, SiteState, rfc3339};
+use api::footage::{CameraCounts, Footage, SiteFigures, SiteState};
 use api::names::SiteNames;
 use api::status::StreamFindings;
 use archive::LedgerRecord;
 use serde::{Deserialize, Serialize};
 use wire::proto::GapCause;
+use wire::time::rfc3339;
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
 /// A summary of the footage of one or more streams.

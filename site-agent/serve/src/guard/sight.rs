@@ -2,8 +2,9 @@
 
 use access::{Caller, Right, Sight};
 use api::error::OutOfSight;
-use api::footage::{Job, rfc3339};
+use api::footage::Job;
 use wire::text::excerpt;
+use wire::time::rfc3339;
 use wire::{SiteId, TimeRange, UnixMicros};
 
 use crate::guard::auth::forbidden;

@@ -79,7 +79,7 @@ impl Posting {
     fn check_times(&self, now: UnixMicros) -> Result<(), String> {
         let (start, end) = (self.start.at, self.end.at);
         let too_far = |name: &str, at, limit: String| {
-            let [at, now] = [at, now].map(api::footage::rfc3339);
+            let [at, now] = [at, now].map(wire::time::rfc3339);
             Err(format!(
                 "`{name}` is {at}, more than {limit} now, {now}: check the sender's clock and time zone"
             ))

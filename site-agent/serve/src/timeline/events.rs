@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use access::Caller;
-use api::footage::{Body, Event, Events, Period, rfc3339};
+use api::footage::{Body, Event, Events, Period};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use base64::Engine;
@@ -13,6 +13,7 @@ use timeline::others::EventQuery;
 use utoipa::IntoParams;
 use wire::entry::Entry;
 use wire::proto::entry::Kind as EntryKind;
+use wire::time::rfc3339;
 use wire::{OriginId, Seq, UnixMicros, proto};
 
 use crate::context::app::{App, blocking};

@@ -8,13 +8,13 @@ use axum::Extension;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use media::proof::rfc3339;
 use playback::StreamFootage;
 use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, RecorderChoice, Selection};
 use serde::Deserialize;
 use timeline::coverage::totals;
 use utoipa::IntoParams;
 use wire::TimeRange;
+use wire::time::rfc3339;
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};

@@ -3,13 +3,14 @@
 use archive::ClockConfirmation;
 use archive::unfinished::NoUnfinishedSegments;
 use media::SegmenterOutput;
-use media::proof::{ClockFinding, Report, caveats, rfc3339};
+use media::proof::{ClockFinding, Report, caveats};
 use playback::StreamFootage;
 use playback::feed::FeedItem;
 use playback::feed::recorded::{Progress, RecordedFeed};
 use serde_json::{Value, json};
 use wire::proto::ClockSetting;
 use wire::proto::entry::Kind;
+use wire::time::rfc3339;
 
 use crate::clip::h264;
 use crate::hls::{addresses, conforming, values};

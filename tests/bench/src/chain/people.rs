@@ -4,9 +4,9 @@ use std::io::Read;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use api::period::rfc3339;
 use ops::client::Client;
 use wire::clock::wall;
+use wire::time::rfc3339;
 use wire::{TimeRange, UnixMicros};
 
 use super::Run;

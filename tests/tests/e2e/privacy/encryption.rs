@@ -454,7 +454,7 @@ fn with_the_hub_wiped_the_recovery_key_reads_the_disk_and_a_new_hub_takes_the_ba
         ensure!(decrypt.status()?.success() && frames_below(&copy, shop)? > 0);
         ensure!(holdfast_tests::play::decoded_frames(&list_files(&copy)?[0].to_string_lossy())? > 0);
 
-        let [from, until] = [unsent.0, unsent.1].map(api::period::rfc3339);
+        let [from, until] = [unsent.0, unsent.1].map(wire::time::rfc3339);
         let all = list_files(&copy)?.len();
         decrypt.args(["--camera", "office", "--from", &from, "--until", &until, "--dated-names", "--json"]);
         let report: Value = serde_json::from_slice(&decrypt.output()?.stdout)?;

@@ -6,11 +6,11 @@ use anyhow::{Context, bail, ensure};
 use holdfast_tests::browser;
 use holdfast_tests::cluster::{CAMERA, Cluster, play_in};
 use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
-use media::proof::rfc3339;
 use serde_json::{Value, json};
 use testbed::rig::{eventually, programs};
 use wire::UnixMicros;
 use wire::clock::wall;
+use wire::time::rfc3339;
 
 use super::marked;
 use crate::e2e::case_copies::{maker_first, three_nodes};

@@ -10,11 +10,11 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::PATIENCE;
-use media::proof::rfc3339;
 use serde_json::Value;
 use testbed::rig::{Daemon, eventually, programs};
 use wire::UnixMicros;
 use wire::clock::wall;
+use wire::time::rfc3339;
 
 /// A time of the camera `till-1` at `shop-1`.
 #[derive(Clone, Copy, Debug)]

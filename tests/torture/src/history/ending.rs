@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use media::proof::rfc3339;
 use serde_json::Value;
 use testbed::rig::eventually;
 use wire::UnixMicros;
+use wire::time::rfc3339;
 
 use super::answers::{Answer, LASTING_PROBLEMS, period_of};
 use super::model::{Period, Rule, SECOND};

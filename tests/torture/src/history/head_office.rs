@@ -28,7 +28,7 @@ impl<N: Lines> Player<N> {
         let (name, began) = (&self.stage.sites[site].name, now());
         let earlier = alarm_of(first, name)?["last_us"].as_i64();
         ensure!(earlier.is_none_or(|last| last < began - SAME_EVENT), "it has just had an alarm");
-        let event = json!({ "kind": "intrusion", "start": media::proof::rfc3339(wire::UnixMicros(began)) });
+        let event = json!({ "kind": "intrusion", "start": wire::time::rfc3339(wire::UnixMicros(began)) });
         first.post(&format!("{}/events", self.stage.camera_path(site)), &event)?;
         let followed = follow_alarm([first, second], name);
         let is_calm = self.stage.is_calm_since(began - CALM) && self.past.is_calm_since(began - CALM);

@@ -92,7 +92,7 @@ impl<N: Lines> Player<N> {
             }
             Operation::Event { site } => {
                 let text = format!("sale-{}", now());
-                let event = json!({ "kind": "sale", "text": text, "fields": { "total": 51.5 }, "start": media::proof::rfc3339(wire::clock::wall()) });
+                let event = json!({ "kind": "sale", "text": text, "fields": { "total": 51.5 }, "start": wire::time::rfc3339(wire::clock::wall()) });
                 node.post(&format!("{}/events", stage.camera_path(site)), &event)?;
                 self.sites[site].events.insert(text, now());
             }

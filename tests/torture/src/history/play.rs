@@ -167,7 +167,7 @@ impl<N: Lines> Player<N> {
     }
 
     pub(super) fn tell(&self, what: std::fmt::Arguments<'_>) {
-        eprintln!("{} {:3} s: {what}", media::proof::rfc3339(wire::clock::wall()), self.at.as_secs());
+        eprintln!("{} {:3} s: {what}", wire::time::rfc3339(wire::clock::wall()), self.at.as_secs());
     }
 
     pub(super) fn count(&mut self, what: &'static str) {

@@ -43,7 +43,7 @@ impl Findings {
             Err(error) => format!("{error:#}"),
         };
         eprintln!("FALSE: {claim}: {error}");
-        let at = media::proof::rfc3339(wire::clock::wall());
+        let at = wire::time::rfc3339(wire::clock::wall());
         let falsehood = json!({ "while": state.situation, "claim": claim, "found": error, "at": at });
         state.falsehoods.push(falsehood);
         None

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use access::{Caller, Secret, SecretHash};
 use api::Outcome;
-use api::footage::{Case, CaseLink, CreatedCaseLink, Job, JobState, LinkPassword, NewCaseLink, rfc3339};
+use api::footage::{Case, CaseLink, CreatedCaseLink, Job, JobState, LinkPassword, NewCaseLink};
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use wire::UnixMicros;
 use wire::clock::TrustedTime;
+use wire::time::rfc3339;
 
 use super::http::{find, no_such_export};
 use super::link_password::{self, LockedSecret, SECRET_KIND};

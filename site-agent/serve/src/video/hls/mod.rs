@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Caller, Right};
-use api::footage::rfc3339;
 use axum::Extension;
 use axum::extract::{Path, Query, RawQuery, State};
 use axum::http::{HeaderMap, header};
@@ -16,6 +15,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
+use wire::time::rfc3339;
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};

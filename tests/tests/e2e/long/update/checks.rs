@@ -108,7 +108,7 @@ impl Installation {
             succeed(arguments)?;
         }
         let file = self.rig.dir().join("export.mp4");
-        let [from, to] = [recent.start, recent.end].map(media::proof::rfc3339);
+        let [from, to] = [recent.start, recent.end].map(wire::time::rfc3339);
         succeed(&format!(
             "export shop-1/{CAMERA} --from {from} --to {to} --force --output {}",
             file.display()

@@ -1,6 +1,7 @@
 //! Holds whose footage is lost, or has only one copy.
 
 use wire::UnixMicros;
+use wire::time::rfc3339_seconds;
 
 use crate::status::hub::HoldFinding;
 use crate::status::problem::{Problem, ProblemKind as Kind};
@@ -16,15 +17,12 @@ pub(super) fn of_finding(finding: &HoldFinding) -> impl Iterator<Item = Problem>
     });
     let single = finding.single_copy.map(|period| {
         // Whole seconds that contain the period.
-        let (from, to) = (second(period.from_us), second(UnixMicros(period.to_us.0.saturating_add(999_999))));
+        let from = rfc3339_seconds(period.from_us);
+        let to = rfc3339_seconds(UnixMicros(period.to_us.0.saturating_add(999_999)));
         let how = format!(
             "`holdfast case create {site} --from {from} --to {to}` with its cameras makes a second copy"
         );
         problem(Kind::HoldSingleCopy, "is only on the disk of one hub node", &how)
     });
     lost.into_iter().chain(single)
-}
-
-fn second(at: UnixMicros) -> String {
-    jiff::Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.0}"))
 }
