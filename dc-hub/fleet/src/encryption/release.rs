@@ -1,7 +1,7 @@
 //! Gives a recorder its keys back, if it is where it should be.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -90,7 +90,7 @@ pub(super) fn is_trusted(state: &ControlState, site: &SiteId, certificate: wire:
 pub(super) fn network(address: SocketAddr) -> String {
     match address.ip().to_canonical() {
         IpAddr::V4(address) => address.to_string(),
-        IpAddr::V6(address) => format!("{}/64", Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
+        IpAddr::V6(address) => input::address::machine_network(address).to_string(),
     }
 }
 
