@@ -34,5 +34,5 @@ fn a_column_without_an_effect_is_neither_refused_nor_warned_of() {
 #[test]
 fn a_sheet_sets_the_rate_of_a_sites_line() {
     let fleet = read(sheet("Uplink Mbit", "10")).unwrap().value.file.fleet;
-    assert_eq!(fleet.sites[0].settings.site.uplink_mbit.map(f64::from), Some(10.0));
+    assert_eq!(fleet.sites[0].settings.uplink_mbit.map(f64::from), Some(10.0));
 }
