@@ -19,8 +19,8 @@ const LOG_FORMAT: u64 = 11;
 
 #[test]
 #[ignore = "long"]
-fn a_hub_of_the_last_release_and_its_sites_are_updated_without_losing_a_frame() {
-    update_with(1, None).unwrap();
+fn a_hub_of_the_last_release_and_its_sites_are_updated_under_load_without_losing_a_frame() {
+    update_with(3, None).unwrap();
 }
 
 #[test]
