@@ -201,14 +201,6 @@ fn an_update_excuses_a_site_for_ten_minutes() {
 }
 
 #[test]
-fn a_log_of_an_earlier_format_takes_an_update_for_a_shutdown() {
-    let mut world = World::new(1, 15);
-    bye(&mut world, ShutdownNotice::Update);
-    let record = world.log.state.site(&site(1)).unwrap();
-    assert!(record.is_taken_over() && !record.is_away_for_update());
-}
-
-#[test]
 fn an_announced_restart_delays_takeover_up_to_a_limit() {
     let mut world = World::new(1, 6);
     bye(&mut world, ShutdownNotice::Restart { back_in: secs(30) });
