@@ -448,10 +448,15 @@ fn breaks_off() -> SocketAddr {
             let length = connection.read(&mut request).unwrap();
             let cameras = r#"{"cameras":[{"site":"shop-7","camera":"till-1","name":"","state":"","bytes":0,
                 "streams":[{"stream":"main","state":"","detail":"","replicate":"live","bytes":0}]}],"next":null}"#;
-            let answer = if String::from_utf8_lossy(&request[..length]).contains("/cameras ") {
+            let about = json!({ "is_hub": true, "version": wire::version::VERSION }).to_string();
+            let request = String::from_utf8_lossy(&request[..length]);
+            let whole = [("/cameras ", cameras), ("/about ", &about)]
+                .into_iter()
+                .find(|(path, _)| request.contains(path));
+            let answer = if let Some((_, body)) = whole {
                 format!(
-                    "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{cameras}",
-                    cameras.len()
+                    "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
+                    body.len()
                 )
             } else {
                 // The second chunk is incomplete.

@@ -71,6 +71,7 @@ impl Thief {
             origin: Bytes::copy_from_slice(&[origin; 16]),
             purpose: proto::Purpose::Session.into(),
             path: "wan".to_owned(),
+            knows_received: true,
             ..Default::default()
         };
         thief.say(site_message::Kind::Hello(hello)).await;

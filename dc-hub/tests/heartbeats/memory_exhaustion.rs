@@ -41,6 +41,7 @@ impl Client {
             origin: Bytes::copy_from_slice(&origin.0),
             purpose: proto::Purpose::Session.into(),
             path: "wan".to_owned(),
+            knows_received: true,
             ..Default::default()
         };
         let offer = proto::Offer {

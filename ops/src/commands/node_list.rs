@@ -150,7 +150,7 @@ mod tests {
             let since_us = Some(now - std::time::Duration::from_secs(seconds));
             HubNode { name: name.to_owned(), state, since_us, voter: true, ..HubNode::default() }
         };
-        let mut report = NodeReport { version: "0.4.0".to_owned(), ..NodeReport::default() };
+        let mut report = NodeReport { version: "0.6.0".to_owned(), ..NodeReport::default() };
         let witness = Some(report.clone());
         let vault = &mut report.vault.archive;
         vault.bytes = 4_100_000_000_000;

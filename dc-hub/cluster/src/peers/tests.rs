@@ -9,7 +9,7 @@ use std::time::Duration;
 use control_log::{
     ControlLog, Leadership, LogOptions, Member, PeerError, PeerTransport, RaftTimeouts, TwoVoterPolicy,
 };
-use decide::control::{ControlCommand, HostKind, HostSpec, NodeRole, RecordingLoad};
+use decide::control::{ControlCommand, HostKind, HostSpec, LogFormat, NodeRole, RecordingLoad};
 use decide::quorum::LeaderHint;
 use decide::{HostId, NodeId, SiteId};
 use hub_fixtures::authority::Authority;
@@ -92,6 +92,12 @@ impl TestCluster {
         }
         nodes[&1].log.bootstrap(self.members(), TwoVoterPolicy::Refuse).await.unwrap();
         let leader = wait_for_leader(nodes.values()).await;
+        // No command enters the log before the leader has raised its format.
+        with_timeout(
+            "the baseline",
+            nodes[&leader].log.wait_for(|state| state.format() >= LogFormat::BASELINE),
+        )
+        .await;
         (nodes, leader)
     }
 }

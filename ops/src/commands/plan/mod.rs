@@ -176,8 +176,8 @@ mod tests {
                 "at_work": { "streams": 0, "rate_bps": 0 }, "domain": "a", "draining": false,
             } },
             "cases": [
-                { "lost": ["hub-2"], "placed": { "shop-1": "hub-1" }, "unplaced": { "shop-2": { "hub-1": "it has no free capacity" } } },
-                { "lost": ["hub-1"], "placed": { "shop-1": "hub-2", "shop-2": "hub-2" }, "unplaced": {} },
+                { "lost": ["hub-2"], "has_majority": true, "placed": { "shop-1": "hub-1" }, "unplaced": { "shop-2": { "hub-1": "it has no free capacity" } } },
+                { "lost": ["hub-1"], "has_majority": true, "placed": { "shop-1": "hub-2", "shop-2": "hub-2" }, "unplaced": {} },
             ],
             "not_protected": { "shop-1/till-1": "NOT protected: the camera rejects the username or password" },
         });
@@ -202,7 +202,7 @@ mod tests {
     fn a_hub_of_one_node_explains_missing_standbys() {
         let plan = json!({
             "ok": false, "lose": 1, "hosts": {},
-            "cases": [{ "lost": ["hub-1"], "placed": {}, "unplaced": { "shop-1": {} } }],
+            "cases": [{ "lost": ["hub-1"], "has_majority": true, "placed": {}, "unplaced": { "shop-1": {} } }],
         });
         let text = describe(&serde_json::from_value(plan).unwrap(), false);
         assert!(text.contains("\n  shop-1: no other node can be its standby\n"), "{text}");

@@ -201,30 +201,3 @@ async fn the_events_of_two_nodes_are_one_list_and_a_dead_node_is_named() {
     assert_eq!(found.cameras[0].marks, [EventMark { from_us: at(10.0), to_us: at(50.0), alarm: true }]);
     assert!(others(&site(), None).event_marks(&own.archive, &site(), &marks).unwrap().elsewhere.is_some());
 }
-
-/// As one of 0.4.0, it doesn't read the conditions of a search.
-struct EarlierNode(Archive);
-
-impl ArchiveLink for EarlierNode {
-    fn ask(&self, question: &[u8]) -> Result<Bytes, String> {
-        let question = String::from_utf8_lossy(question).replace("\"conditions\"", "\"unknown\"");
-        answer(&self.0, &NoUnfinishedSegments, question.as_bytes()).map_err(|error| error.to_string())
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_ignores_a_condition_is_named_and_adds_no_events() {
-    let (own, other) = (scene_with(&[]).await, scene_with(&[happened(1, "sale", 30, 30)]).await);
-    let (link, period) =
-        (Box::new(EarlierNode(other.archive.clone())), TimeRange::new(UnixMicros::MIN, at(60.0)));
-    let others = OtherArchives::new(
-        &site(),
-        [OtherArchive { node: "hub-1".to_owned(), period, uploads_stalled: None, link }],
-    );
-    let search = EventSearch {
-        conditions: vec!["total>50".parse().unwrap()],
-        ..EventSearch::within(TimeRange::new(at(0.0), at(99.0)))
-    };
-    let page = search_events(&own.archive, &[(site(), others)].into(), &search).unwrap();
-    assert!(page.events.is_empty() && page.elsewhere[&site()].contains("must be updated"));
-}

@@ -51,7 +51,9 @@ fn an_old_site_sends_footage_and_gets_its_update_and_its_settings_wait() {
         shop.kill()?;
         let runtime = Runtime::new()?;
         let hello = proto::Hello { knows_received: true, takes_updates: true, ..hello("0.5.0") };
-        let mut old = runtime.block_on(ScriptedSite::connect(&shop.load_identity()?, address, hello))?;
+        let identity = shop.load_identity()?;
+        let mut old =
+            shop.beside_api(|| runtime.block_on(ScriptedSite::connect(&identity, address, hello)))?;
         runtime.block_on(old.send_footage())?;
 
         let settings = json!({ "site": { "time_zone": "Asia/Tokyo" } });

@@ -126,6 +126,7 @@ pub(super) fn hello(origin: OriginId) -> proto::Hello {
         }],
         purpose: proto::Purpose::Session.into(),
         path: "wan".to_owned(),
+        knows_received: true,
         ..Default::default()
     }
 }

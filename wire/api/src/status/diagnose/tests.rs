@@ -164,7 +164,7 @@ fn a_site_that_is_too_old_is_one_problem_with_the_command_that_updates_it() {
     }
     for version in ["0.6.0", "0.10.0"] {
         let kinds = Vec::from_iter(found(version, UpdateReadiness::Ready).iter().map(|problem| problem.kind));
-        assert_eq!(kinds, [Kind::SettingsNotApplied, Kind::SitesOutdated]);
+        assert_eq!(kinds, [Kind::SitesOutdated, Kind::SettingsNotApplied]);
     }
 }
 
