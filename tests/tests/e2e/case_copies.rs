@@ -262,8 +262,7 @@ fn a_start_with_a_clock_far_ahead_takes_no_case_from_a_node_or_a_site() {
         let (at_hub, at_site) = (Shared::make(hub, "7")?, Shared::make(shop, "8")?);
         start_once_with(hub, "+40d", &at_hub)?;
 
-        // Until now the node had the case to itself, as in release 4acab18f.
-        ensure!(at_hub.job(hub)?["copies"].is_null());
+        at_hub.await_copies(hub, 1, false)?;
         let store = TestStore::start(StoreKind::Directory, cluster.dir())?;
         hub.stop()?;
         store.configure(&cluster.hubs, "")?;

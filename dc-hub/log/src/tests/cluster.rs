@@ -196,6 +196,8 @@ impl Cluster {
         }
         logs[&1].bootstrap(members(1..=3), TwoVoterPolicy::Refuse).await.unwrap();
         let leader = wait_for_leader(logs.values()).await;
+        // No command enters the log before the leader has raised its format.
+        wait_for_baseline(&logs[&leader]).await;
         (cluster, logs, leader)
     }
 }
