@@ -16,8 +16,8 @@ const DESCRIPTION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/referenc
 
 /// They take nothing but names and times. Each is called, and may refuse.
 const READING: &str = "getAbout listAuditRecords getAuthority getAuthorityFile downloadAuthorityFile getCameraNetworks \
-    listCameras followChanges getControlLog backUpControlLog getBars listDeletions listDisks listDrills getDrill searchEvents \
-    listExports getExport downloadExport listFetches getFetch exportFleet listFleetRevisions getFleetStatus listGaps listHolds \
+    listCameras followChanges getControlLog backUpControlLog getBars listDeletions listDisks listDrills getDrill getDrillPicture \
+    searchEvents listExports getExport downloadExport listFetches getFetch exportFleet listFleetRevisions getFleetStatus listGaps listHolds \
     getHubNames listJoinTokens openCaseLink downloadFromCaseLink watchCameras listNodes getDrain finishOpenid startOpenid \
     listPairs planNodeFailures listProblems getReport getReportCsv listRetention getRtspServer getScrub getSession \
     getOwnIdentity listSilences listSites listCameraRevisions listCameraSettings getCoverage diagnoseCamera listEvents export \
@@ -153,6 +153,7 @@ fn evidence(sweep: &mut Sweep, stage: &Stage) -> anyhow::Result<()> {
     let link = eventually("the case is ready", PATIENCE, || sweep.call("createCaseLink", "", &link))?;
     sweep.name("link", &link["link"]["number"]);
     sweep.name("secret", &json!(link["path"].as_str().and_then(|path| path.rsplit('/').next())));
+    sweep.name("picture", &json!("shop-1.svg"));
     sweep.name("at_us", &json!(stage.from));
     sweep.refuses("unlockCaseLink", nothing, "no link with a password");
     sweep.refuses("saveStillFromCaseLink", nothing, "no such");

@@ -126,7 +126,7 @@ fn shorten(client: &Client, days: f64) -> anyhow::Result<Value> {
 }
 
 fn holds_at_site(rig: &Rig) -> anyhow::Result<usize> {
-    Ok(rig.sites[0].holdfast("holds")?["holds"].as_array().context("the site lists its holds")?.len())
+    Ok(rig.sites[0].holdfast("hold list")?["holds"].as_array().context("the site lists its holds")?.len())
 }
 
 #[test]
