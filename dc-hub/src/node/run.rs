@@ -241,7 +241,7 @@ async fn run_until(
     };
     let retention = disk_upkeep.retention.clone();
     let services = routes::Services {
-        cases,
+        cases: cases.clone(),
         keepers,
         disks: disk_upkeep,
         storage: storage.clone(),
@@ -269,6 +269,7 @@ async fn run_until(
 
     let handlers = ProtocolHandlers { peers: peers.clone(), relay: relay.clone(), registrar };
     downlink.run(endpoint, tcp, Some(handlers), stop).await;
+    cases.tell_last_uses().await;
     relay.stop();
 
     log.hand_over().await;

@@ -20,6 +20,8 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// However many links are visited, a node tells their uses in one entry in this time.
 const COUNT_INTERVAL: Duration = Duration::from_secs(2);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a node that stops waits for the log to take the last uses.
+const LAST_COUNT_MAX: Duration = Duration::from_secs(1);
 /// After the log has refused a case.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -67,20 +69,30 @@ impl Cases {
 pub(super) async fn count_uses(cases: &Cases, worker: &Worker) {
     loop {
         worker.rest(COUNT_INTERVAL).await;
-        if !cases.shared.has_caught_up.load(Ordering::Acquire) {
-            continue;
+        if cases.shared.has_caught_up.load(Ordering::Acquire) {
+            cases.tell_uses().await;
         }
-        let state = cases.log.state();
+    }
+}
+
+impl Cases {
+    /// Enters the uses that the log lacks, before the node stops. A node without a majority gives up soon.
+    pub async fn tell_last_uses(&self) {
+        let _ = tokio::time::timeout(LAST_COUNT_MAX, self.tell_uses()).await;
+    }
+
+    async fn tell_uses(&self) {
+        let state = self.log.state();
         let links: Vec<_> = {
-            let mut uses = cases.shared.uses.lock();
+            let mut uses = self.shared.uses.lock();
             uses.retain(|(id, number), used| {
                 let mut links = state.cases().get(id).into_iter().flat_map(|case| &case.links);
-                links.any(|link| link.number == *number && link.uses.get(&cases.me) < Some(&used.uses))
+                links.any(|link| link.number == *number && link.uses.get(&self.me) < Some(&used.uses))
             });
             uses.values().cloned().collect()
         };
         if !links.is_empty() {
-            cases.tell(CaseCommand::Count { node: cases.me, links }).await;
+            self.tell(CaseCommand::Count { node: self.me, links }).await;
         }
     }
 }
