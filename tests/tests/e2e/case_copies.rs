@@ -8,6 +8,7 @@ use holdfast_tests::clock::faketime_library;
 use holdfast_tests::cluster::{self, CAMERA, Cluster, Layout, play_with_store};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
+use testbed::case_zip::without_verifier;
 use testbed::rig::{Daemon, StoreKind, TestStore, eventually, wait_until};
 use wire::clock::wall;
 
@@ -24,11 +25,6 @@ pub(super) struct Shared {
     zip: Vec<u8>,
     video: String,
     is_of_this_release: bool,
-}
-
-/// The last file of a ZIP is the verifier of the release that serves it.
-fn without_verifier(zip: &[u8]) -> &[u8] {
-    &zip[..zip.windows(4).rposition(|bytes| bytes == b"PK\x03\x04").unwrap_or(zip.len())]
 }
 
 impl Shared {

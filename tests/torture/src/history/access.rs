@@ -116,11 +116,13 @@ impl<N: Lines> Player<N> {
         let (approver, asking) = (appoint_approver(node)?, session(node, &user)?);
         self.people.closed.push(door(&approver));
         let request = json!({ "site": site, "cameras": [CAMERA], "from_us": from_us, "to_us": to_us, "reason": "theft", "lasts_s": 3600 });
+        self.people.unanswered_requests += 1;
         let request = format!(
             "/api/v1/approvals/{}",
             text(&ask::post_as(&asking, node, "/api/v1/approvals", &request)?["id"])?
         );
         ask::post_as(&approver, self.node_after(via), &format!("{request}/approve"), &json!({}))?;
+        self.people.unanswered_requests -= 1;
         ask::open_as(&asking, self.node_after(via), &path)?.succeeded()?;
         ask::send_as(&approver, node, Method::DELETE, &request, &json!({}))?.0.succeeded()?;
         self.people.closed.push(door(&asking));

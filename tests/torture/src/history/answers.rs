@@ -10,6 +10,7 @@ use media::proof::verify_export;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde_json::Value;
+use testbed::case_zip::without_verifier;
 use testbed::oracle;
 
 use super::model::{Period, Rule, SECOND};
@@ -296,8 +297,12 @@ impl<N: Lines> Player<N> {
             Some(link) => ask::open_as("", node, &format!("{link}/files/all.zip")),
             None => ask::open(node, &format!("/exports/{}/files/all.zip", case.id)),
         };
+        let is_same = |zip: &[u8]| match self.stage.mixes_releases {
+            true => without_verifier(zip) == without_verifier(&case.zip),
+            false => zip == case.zip,
+        };
         match succeeded(opened.and_then(ask::Opened::read), Rule::CaseLost) {
-            Ok(reply) if reply.body == case.zip => Answer::Right,
+            Ok(reply) if is_same(&reply.body) => Answer::Right,
             Ok(reply) => Answer::Wrong(Rule::CaseLost, format!("{} gives other bytes", reply.request)),
             Err(answer) => answer,
         }

@@ -114,6 +114,7 @@ impl<N: Lines> Player<N> {
                 || is_given_up(problem)
                 || self.is_hold_rightly_at_risk(problem)
                 || is_left_behind(problem)
+                || problem["kind"] == "approval_waits" && self.people.unanswered_requests > 0
                 || self.is_of_lost_store(problem, nodes[0])
                 || gone.iter().any(|site| problem["message"].as_str().is_some_and(|text| text.contains(site)))
         };

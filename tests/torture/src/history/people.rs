@@ -32,6 +32,8 @@ pub(super) struct People {
     pub(super) present: VecDeque<Person>,
     /// With the time of the confirmation.
     pub(super) closed: Vec<(Door, Time)>,
+    /// How many requests for approval may still wait, since a node has failed to confirm the approval.
+    pub(super) unanswered_requests: usize,
 }
 
 impl People {

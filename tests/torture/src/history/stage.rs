@@ -78,6 +78,8 @@ impl Lines for Cables {
 
 pub(super) struct Stage<N: Network> {
     pub(super) layout: Layout,
+    /// Whether machines begin with the programs of the last release.
+    pub(super) mixes_releases: bool,
     /// They go first, since a daemon can't end while its share hangs.
     disks: Disks,
     rig: Rig<N>,
@@ -147,6 +149,7 @@ impl<N: Lines> Stage<N> {
             faults: Vec::new(),
             modem: None,
             mended_at: Time::MIN,
+            mixes_releases: release.is_some(),
             retired: Vec::new(),
             boots: BTreeMap::new(),
             disks,
