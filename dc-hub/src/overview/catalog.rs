@@ -54,7 +54,7 @@ impl CameraInfoSource for HubView {
             }
         }
         // Their timelines must say that their footage is lost with a node.
-        for (name, site) in state.sites().iter().filter(|(_, site)| !site.losses.nodes.is_empty()) {
+        for (name, site) in state.sites().iter().filter(|(_, site)| site.losses.has_periods()) {
             streams.extend(
                 streams_with_losses(site).map(|stream| ((name.clone(), stream), FootageSummary::default())),
             );
@@ -153,11 +153,6 @@ impl CameraInfoSource for HubView {
             why: "it doesn't answer, and may still show footage".to_owned(),
         });
         of_nodes.chain(of_sites).collect()
-    }
-
-    fn revoked_sites(&self) -> BTreeSet<SiteId> {
-        let state = self.quorum.log().state();
-        state.sites().iter().filter(|(_, site)| site.revoked).map(|(id, _)| id.clone()).collect()
     }
 
     fn replicate(&self, site: &SiteId, stream: &StreamId) -> ReplicationMode {

@@ -19,8 +19,8 @@ use wire::SiteId;
 use super::{Reporter, Scope, letter};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// 31 days, of which one may have 25 hours.
-const PERIOD_MAX: Duration = Duration::from_secs((31 * 24 + 1) * 3600);
+/// A leap year, of whose days one may have 25 hours.
+const PERIOD_MAX: Duration = Duration::from_secs((366 * 24 + 1) * 3600);
 
 pub(crate) fn routes() -> OpenApiRouter<Reporter> {
     OpenApiRouter::default().routes(needs(Right::View, Reach::AnySite, routes!(get_report))).routes(needs(
@@ -39,7 +39,7 @@ struct ReportQuery {
     /// By default now, and never later.
     #[param(value_type = Option<String>, example = "2026-11-22T07:00:00+01:00")]
     to: Option<TimeParam>,
-    /// Only this site.
+    /// Only this site. Its lists then have up to 5,000 entries instead of 20.
     #[param(value_type = Option<String>)]
     site: Option<SiteId>,
 }
@@ -68,7 +68,7 @@ impl ReportQuery {
 
 /// How well each site was recorded: the worst first
 ///
-/// At most 31 days, and 2,000,000 hours of all cameras together.
+/// Any period of up to 366 days, also one whose footage has expired.
 #[utoipa::path(
     get,
     path = "/report",

@@ -14,7 +14,8 @@ const SITES_MAX: usize = 250;
 /// Single gaps are listed for the worst sites only.
 const DETAILED_SITES_MAX: usize = 20;
 const GAPS_MAX: usize = 5;
-const HEADINGS: [&str; 6] = ["Site", "Recorded", "Gaps", "Takeovers", "Drills", "Storage left"];
+const HEADINGS: [&str; 8] =
+    ["Site", "Recorded", "Off site", "Oldest footage", "Gaps", "Takeovers", "Drills", "Storage left"];
 
 pub(super) fn file_name(report: &RecordingReport, zone: &TimeZone) -> String {
     format!("holdfast-report-{}.csv", zoned(report.range.to_us, zone).date())
@@ -71,6 +72,8 @@ impl Row {
         let cells = [
             site.title(),
             site.describe_share(),
+            site.describe_off_site(),
+            site.oldest_us.map(|oldest| zoned(oldest, zone).date().to_string()).unwrap_or_default(),
             site.describe_causes(),
             site.describe_takeovers(),
             site.describe_drills(),
@@ -109,7 +112,7 @@ fn html(headline: &str, notes: &[String], rows: &[Row]) -> String {
         html.extend(cells.iter().map(|cell| format!("<td>{}</td>", escape_html(cell))));
         html += "</tr>\n";
         if !details.is_empty() {
-            html += &format!("<tr><td></td><td colspan=\"5\"><small>{}</small></td></tr>\n", lines(details));
+            html += &format!("<tr><td></td><td colspan=\"7\"><small>{}</small></td></tr>\n", lines(details));
         }
     }
     html + "</table>\n</body></html>\n"

@@ -1,5 +1,5 @@
-//! The report on how well each site was recorded. It is made from the footage and the drills of all nodes, so it is the same at
-//! each, and can be made for any period that the hub still has.
+//! The report on how well each site was recorded. It is made from the indexes and the drills of all nodes, so it is the same at
+//! each. An index keeps the extents of footage that has expired, so any past period can be reported.
 //!
 //! | module | holds |
 //! |---|---|
@@ -17,20 +17,16 @@ mod schedule;
 mod takeovers;
 mod tally;
 
-use std::collections::BTreeSet;
-
 use access::{Caller, Right};
 use api::footage::Period;
 use api::report::{RecordingReport, ReportedSite};
 use cluster::cameras::site_names;
+use custody::keepers::Oldest;
 use serve::{ApiError, FootageSurvey, SurveyedSite};
 use takeover::drills::{DrillService, DrillsOfPeriod};
-use wire::{SiteId, StreamId, TimeRange};
+use wire::{SiteId, TimeRange};
 
 use crate::overview::HubView;
-
-/// Limits the work for one report: 31 days of 2,400 cameras are within it.
-const CAMERA_HOURS_MAX: u64 = 2_000_000;
 
 #[derive(Clone)]
 pub(crate) struct Reporter {
@@ -50,54 +46,56 @@ impl Reporter {
     async fn report(&self, survey: &FootageSurvey, scope: Scope<'_>) -> Result<RecordingReport, ApiError> {
         let Scope { caller, only, range } = scope;
         let is_wanted = |site: &SiteId| only.is_none_or(|only| only == site) && caller.may(Right::View, site);
-        let (mut sites, mut revoked) = (survey.streams().await?, Vec::new());
+        let state = self.drills.log().state();
+        let mut sites = survey.streams().await?;
+        for id in state.sites().keys() {
+            sites.entry(id.clone()).or_default();
+        }
         sites.retain(|site, _| is_wanted(site));
-        for (id, site) in self.drills.log().state().sites().iter().filter(|(id, _)| is_wanted(id)) {
-            if site.revoked {
-                sites.remove(id);
-                revoked.extend(site.removed.is_none().then(|| id.clone()));
-            } else {
-                sites.entry(id.clone()).or_default();
-            }
+        if let Some(site) = only.filter(|_| sites.is_empty()) {
+            return Err(ApiError::not_found(format!("there is no site {site} that you may see")));
         }
-        if let Some(site) = only.filter(|_| sites.is_empty() && revoked.is_empty()) {
-            return Err(ApiError::not_found(format!("no site {site} that you may see is in service")));
-        }
-        let cameras =
-            |streams: &Vec<StreamId>| BTreeSet::from_iter(streams.iter().map(StreamId::camera)).len();
-        check_amount(sites.values().map(cameras).sum(), range)?;
-
+        let oldest = match self.hub.keepers() {
+            Some(keepers) => keepers.oldest_of_all().await,
+            None => Oldest::default(),
+        };
         let DrillsOfPeriod { sites: drills, is_incomplete } =
             self.drills.of_period(sites.keys().cloned().collect(), range).await;
-        let (hub, state, now) = (self.hub.clone(), self.drills.log().state(), wire::clock::wall());
+        let is_asked_for = only.is_some();
+        let listed_max = if is_asked_for { tally::LISTED_OF_ONE_MAX } else { tally::LISTED_MAX };
+        let hub = self.hub.clone();
+        let now = wire::clock::wall();
         let examine = move |surveyed: SurveyedSite<'_>| {
             let site = surveyed.site;
+            let known = state.site(site);
             let drills = Vec::from_iter(drills.get(site).into_iter().flat_map(|drills| drills.values()));
             let link = hub.link(site);
             let mut labels = state.accounts().labels(site).into_iter().flatten();
-            ReportedSite {
+            let at_site = link.as_ref().and_then(|link| link.outlook.retention.as_ref()?.oldest_us);
+            let at_site = at_site.filter(|_| known.is_some_and(|known| known.has_recorder()));
+            let reported = ReportedSite {
+                oldest_us: at_site.into_iter().chain(oldest.since.get(site).copied()).min(),
                 name: labels.find(|(label, _)| label.to_string() == "name").map(|(_, name)| name.clone()),
                 camera_names: site_names(&state, site, link.as_ref()).cameras,
                 storage_days: link.and_then(|link| link.outlook.storage_days),
-                ..tally::site(&surveyed, &drills, tally::Times { range, now })
-            }
+                ..tally::site(&surveyed, &drills, tally::Times { range, now }, listed_max)
+            };
+            let is_out_of_service = known.is_some_and(|known| known.revoked);
+            let is_later = oldest.entries_since.get(site).is_some_and(|since| *since >= range.end);
+            // A shop that had closed or hadn't opened yet lacks nothing.
+            (is_asked_for || reported.cameras > 0 || !(is_out_of_service || is_later)).then_some(reported)
         };
-        let sites = survey.examine(sites.into_iter().collect(), range, examine).await?;
+        let sites = survey.examine(sites.into_iter().collect(), examine).await?;
+        let sites = Vec::from_iter(sites.into_iter().flatten());
+        let state = self.drills.log().state();
+        let is_revoked =
+            |id: &SiteId| state.site(id).is_some_and(|site| site.revoked && site.removed.is_none());
+        let mut revoked = Vec::from_iter(sites.iter().map(|site| site.site.clone()).filter(is_revoked));
+        revoked.sort();
         let range = Period::new(range.start, range.end);
-        let mut kept_longer = self.retention.kept_longer(&self.drills.log().state(), &self.hub.links());
+        let mut kept_longer = self.retention.kept_longer(&state, &self.hub.links());
         kept_longer.retain(|one| SiteId::new(&one.site).is_ok_and(|site| is_wanted(&site)));
         Ok(RecordingReport { range, kept_longer, sites, revoked, drills_incomplete: is_incomplete }
             .worst_first())
     }
-}
-
-fn check_amount(cameras: usize, range: TimeRange) -> Result<(), ApiError> {
-    let hours = CAMERA_HOURS_MAX / (cameras as u64).max(1);
-    if range.end.since(range.start).as_secs() <= hours * 3600 {
-        return Ok(());
-    }
-    let detail = format!(
-        "a report of {cameras} cameras covers at most {hours} hours; request a shorter period, or a single `site`"
-    );
-    Err(ApiError::invalid("from", detail))
 }

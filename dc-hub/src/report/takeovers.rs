@@ -1,4 +1,4 @@
-//! Takeovers from the standbys' footage. Unlike the decisions that a node remembers, that outlasts a restart.
+//! Takeovers from what standbys have recorded. Unlike the decisions that a node remembers, that outlasts a restart.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const LENGTH_MIN: Duration = Duration::from_secs(1);
 /// Footage begins at a keyframe, and the standby stops only after the site has resumed.
 const AROUND_DRILL: Duration = Duration::from_secs(30);
 
-/// A time of which the hub has only a standby's footage of a camera.
+/// A time in which only a standby has recorded a camera.
 pub(super) struct StandbyFootage {
     pub(super) from: UnixMicros,
     pub(super) to: UnixMicros,

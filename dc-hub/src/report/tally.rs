@@ -4,23 +4,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::footage::{Gap, Gaps, Period};
-use api::report::{CauseTotal, ReportedGap, ReportedSite};
+use api::report::{CauseTotal, ReportedCamera, ReportedGap, ReportedSite};
 use serve::SurveyedSite;
 use takeover::drills::PastDrill;
 use timeline::Overview;
-use timeline::coverage::{CoverageState, GapCause, SummarySpan, cause_name};
+use timeline::coverage::{Counted, CoverageState, SummarySpan, cause_name, is_replaced_by};
 use wire::{OriginKind, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::takeovers::{self, StandbyFootage};
 
-/// Of each list of a site.
-const LISTED_MAX: usize = 20;
-/// Entries for segments and gaps arrive within this time. Until then their time is left out, and afterwards it is not known.
-const TOLD_WITHIN: Duration = Duration::from_secs(120);
+/// The longest list of gaps or takeovers of a site, in a report on all sites.
+pub(super) const LISTED_MAX: usize = 20;
+/// The same in a report on one site.
+pub(super) const LISTED_OF_ONE_MAX: usize = 5000;
 /// A main stream's entries aren't merely under way once a standby has recorded another stream for this long without them.
 const REPLACED_AFTER: Duration = Duration::from_secs(15);
-/// The share of a gap that another stream of the camera must cover to be named.
-const INSTEAD: f64 = 0.9;
 
 #[derive(Clone, Copy)]
 pub(super) struct Times {
@@ -28,28 +26,33 @@ pub(super) struct Times {
     pub(super) now: UnixMicros,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Counted {
-    Recorded,
-    Missing(GapCause),
-    Unknown,
-    /// Nobody was to record it, retention has deleted it, or it is too recent.
-    Not,
+/// The lengths of time that count, of one camera or of several.
+#[derive(Clone, Copy, Default)]
+struct Figures {
+    recorded: Duration,
+    missing: Duration,
+    unknown: Duration,
+    off_site: Duration,
 }
 
 #[derive(Default)]
 struct Tally {
-    cameras: usize,
-    recorded: Duration,
-    unknown: Duration,
+    cameras: BTreeMap<String, Figures>,
+    /// The time of cameras that may exist, of which no node has told.
+    unlisted: Duration,
     recorded_instead: Duration,
     causes: BTreeMap<String, Duration>,
     found: Gaps,
     standby: Vec<StandbyFootage>,
 }
 
-/// Without its name and storage.
-pub(super) fn site(surveyed: &SurveyedSite<'_>, drills: &[&PastDrill], times: Times) -> ReportedSite {
+/// Returns the figures of a site, without its name and what it stores now.
+pub(super) fn site(
+    surveyed: &SurveyedSite<'_>,
+    drills: &[&PastDrill],
+    times: Times,
+    listed_max: usize,
+) -> ReportedSite {
     let mut streams = Vec::from_iter(surveyed.streams);
     streams.sort_by_key(|stream| (stream.camera(), stream.stream() != "main"));
     let mut tally = Tally::default();
@@ -58,117 +61,133 @@ pub(super) fn site(surveyed: &SurveyedSite<'_>, drills: &[&PastDrill], times: Ti
     }
     if surveyed.streams.is_empty() && surveyed.may_have_more_streams {
         // As if it had one camera.
-        tally.unknown = times.range.end.since(times.range.start);
+        tally.unlisted = times.range.end.since(times.range.start);
     }
-    tally.finish(surveyed.site, drills)
-}
-
-fn counted(span: &SummarySpan, now: UnixMicros) -> Counted {
-    use CoverageState::{Arriving, AtSite, Elsewhere, Future, Pending, Recorded, Restoring, Tail};
-    match (span.state, span.cause) {
-        (Recorded | Tail | Arriving | Restoring | AtSite, _) => Counted::Recorded,
-        (CoverageState::Gap, Some(GapCause::NotScheduled | GapCause::Expired)) | (Future, _) => Counted::Not,
-        (CoverageState::Gap, cause) => Counted::Missing(cause.unwrap_or(GapCause::Unspecified)),
-        (Pending, _) if now.since(span.start) < TOLD_WITHIN => Counted::Not,
-        (Pending | Elsewhere, _) => Counted::Unknown,
-    }
+    tally.finish(surveyed.site, drills, times.range, listed_max)
 }
 
 impl Tally {
     /// The main stream comes first.
     fn add_camera(&mut self, surveyed: &SurveyedSite<'_>, streams: &[&StreamId], times: Times) {
-        let read =
-            |stream: &StreamId| (surveyed.overview)(stream).unwrap_or_else(|error| unread(&error, times));
+        let read = |stream: &StreamId, range: TimeRange| {
+            (surveyed.overview)(stream, range).unwrap_or_else(|error| unread(&error, range))
+        };
         let Some((main, others)) = streams.split_first() else { return };
-        let overview = read(main);
+        let overview = read(main, times.range);
         // A standby may record a smaller stream than the site, which leaves a hole in the main one.
         let is_overdue =
             |span: &SummarySpan| span.state == CoverageState::Pending && span.duration() >= REPLACED_AFTER;
-        let has_hole = overview.spans.iter().any(|span| {
-            is_overdue(span) || matches!(counted(span, times.now), Counted::Missing(_) | Counted::Unknown)
+        let holes = overview.account.iter().filter(|span| {
+            is_overdue(span) || matches!(span.counted(times.now), Counted::Missing(_) | Counted::Unknown)
         });
-        let others: Vec<_> =
-            others.iter().filter(|_| has_hole).map(|stream| (stream, read(stream))).collect();
-        let standby = others.iter().flat_map(|(_, other)| &other.standby).chain(&overview.standby);
+        let holes = holes.map(|span| TimeRange::new(span.start, span.end)).reduce(TimeRange::hull);
+        let others = Vec::from_iter(others.iter().filter_map(|stream| Some((stream, read(stream, holes?)))));
+        let taken_over = others.iter().flat_map(|(_, other)| &other.taken_over).chain(&overview.taken_over);
         let camera = || main.camera().to_owned();
-        self.standby.extend(standby.map(|time| StandbyFootage {
+        self.standby.extend(taken_over.map(|time| StandbyFootage {
             from: time.start,
             to: time.end,
             camera: camera(),
         }));
 
         let is_replaced = |span: &SummarySpan| {
-            let mut standby = others.iter().flat_map(|(_, other)| &other.standby);
+            let mut standby = others.iter().flat_map(|(_, other)| &other.taken_over);
             is_overdue(span)
                 && standby.any(|time| time.start < span.end && span.start + REPLACED_AFTER <= time.end)
         };
         let count =
-            |span: &SummarySpan| if is_replaced(span) { Counted::Unknown } else { counted(span, times.now) };
-        let spans = overview.spans.iter().map(|span| (span, count(span)));
-        let spans: Vec<_> = spans.filter(|(_, counted)| *counted != Counted::Not).collect();
-        self.cameras += usize::from(!spans.is_empty());
-        let last = overview
-            .spans
-            .iter()
-            .rfind(|span| span.state != CoverageState::Pending || count(span) == Counted::Unknown);
-        for (span, counted) in spans {
-            let shared = others.iter().filter(|_| counted != Counted::Recorded);
-            let best = shared
-                .map(|(stream, other)| (recorded_within(other, span), stream))
-                .max_by_key(|(length, _)| *length);
+            |span: &SummarySpan| if is_replaced(span) { Counted::Unknown } else { span.counted(times.now) };
+        let last = overview.account.iter().rfind(|span| count(span) != Counted::TooRecent);
+        let recorded =
+            Vec::from_iter(others.iter().map(|(stream, other)| (stream, recorded_times(other, times.now))));
+        let mut figures = Figures::default();
+        for span in &overview.account {
+            let cause = match count(span) {
+                Counted::NotDue | Counted::TooRecent => continue,
+                Counted::Recorded => {
+                    figures.recorded += span.duration();
+                    figures.off_site += length_within(&overview.kept, span);
+                    continue;
+                }
+                Counted::Missing(cause) => Some(cause_name(cause)),
+                Counted::Unknown => None,
+            };
+            let shared = recorded.iter().map(|(stream, times)| (length_within(times, span), stream));
+            let best = shared.max_by_key(|(length, _)| *length);
             self.recorded_instead += best.map_or(Duration::ZERO, |(length, _)| length);
-            let instead = best.filter(|(length, _)| *length >= span.duration().mul_f64(INSTEAD));
-            let gap = || Gap {
+            let instead = best.filter(|(length, _)| is_replaced_by(span.duration(), *length));
+            let gap = Gap {
                 period: Period::new(span.start, span.end),
                 site: surveyed.site.clone(),
                 camera: camera(),
                 stream: main.stream().to_owned(),
-                cause: None,
+                cause: cause.clone(),
                 detail: span.detail.clone(),
                 ongoing: last.is_some_and(|last| last.start == span.start),
                 recorded_instead: instead.map(|(_, stream)| stream.stream().to_owned()),
             };
-            match counted {
-                Counted::Recorded => self.recorded += span.duration(),
-                Counted::Missing(cause) => {
-                    *self.causes.entry(cause_name(cause)).or_default() += span.duration();
-                    self.found.gaps.push(Gap { cause: Some(cause_name(cause)), ..gap() });
-                }
-                Counted::Unknown => {
-                    self.unknown += span.duration();
-                    self.found.unknown.push(gap());
-                }
-                Counted::Not => {}
+            if let Some(cause) = cause {
+                figures.missing += span.duration();
+                *self.causes.entry(cause).or_default() += span.duration();
+                self.found.gaps.push(gap);
+            } else {
+                figures.unknown += span.duration();
+                self.found.unknown.push(gap);
             }
+        }
+        if !(figures.recorded + figures.missing + figures.unknown).is_zero() {
+            self.cameras.insert(camera(), figures);
         }
     }
 
-    fn finish(self, site: &SiteId, drills: &[&PastDrill]) -> ReportedSite {
-        let missing: Duration = self.causes.values().sum();
-        let all = self.recorded + missing + self.unknown;
+    fn finish(
+        self,
+        site: &SiteId,
+        drills: &[&PastDrill],
+        range: TimeRange,
+        listed_max: usize,
+    ) -> ReportedSite {
+        let sum = |part: fn(&Figures) -> Duration| self.cameras.values().map(part).sum::<Duration>();
+        let recorded = sum(|figures| figures.recorded);
+        let missing = sum(|figures| figures.missing);
+        let unknown = sum(|figures| figures.unknown) + self.unlisted;
+        let off_site = sum(|figures| figures.off_site);
+        let all = recorded + missing + unknown;
+        let cameras = self.cameras.len();
+        let whole = range.duration() * u32::try_from(cameras).unwrap_or(u32::MAX);
+        let by_camera = self.cameras.into_iter().map(|(camera, figures)| ReportedCamera {
+            camera,
+            recorded_s: figures.recorded.as_secs_f64(),
+            missing_s: figures.missing.as_secs_f64(),
+            unknown_s: figures.unknown.as_secs_f64(),
+            off_site_s: figures.off_site.as_secs_f64(),
+        });
         let mut causes = Vec::from_iter(self.causes);
         causes.sort_by_key(|(_, length)| std::cmp::Reverse(*length));
         let found = self.found.grouped();
-        let [(gaps, gaps_more), (unknown, unknown_more)] =
-            [false, true].map(|unknown| worst(&found, unknown));
+        let (gaps, gaps_more) = worst(&found, false, listed_max);
+        let (unknown_times, unknown_more) = worst(&found, true, listed_max);
         let mut takeovers = takeovers::find(self.standby, drills);
         let on_standby: Duration =
             takeovers.iter().map(|one| one.period.to_us.since(one.period.from_us)).sum();
-        let takeovers_more = takeovers.len().saturating_sub(LISTED_MAX);
-        takeovers.truncate(LISTED_MAX);
+        let takeovers_more = takeovers.len().saturating_sub(listed_max);
+        takeovers.truncate(listed_max);
         let total =
             |(cause, length): (String, Duration)| CauseTotal { cause, missing_s: length.as_secs_f64() };
         ReportedSite {
-            cameras: self.cameras,
-            recorded_share: (!all.is_zero()).then(|| self.recorded.div_duration_f64(all)),
-            recorded_s: self.recorded.as_secs_f64(),
+            cameras,
+            recorded_share: (!all.is_zero()).then(|| recorded.div_duration_f64(all)),
+            recorded_s: recorded.as_secs_f64(),
             missing_s: missing.as_secs_f64(),
-            unknown_s: self.unknown.as_secs_f64(),
+            unknown_s: unknown.as_secs_f64(),
+            counted_share: (!whole.is_zero()).then(|| all.div_duration_f64(whole)),
+            off_site_s: off_site.as_secs_f64(),
+            by_camera: by_camera.collect(),
             recorded_instead_s: self.recorded_instead.as_secs_f64(),
             causes: causes.into_iter().map(total).collect(),
             gaps,
             gaps_more,
-            unknown,
+            unknown: unknown_times,
             unknown_more,
             takeovers,
             takeovers_more,
@@ -180,25 +199,30 @@ impl Tally {
 }
 
 /// One stream that can't be read doesn't withhold the report on all others.
-fn unread(error: &dyn std::error::Error, Times { range: TimeRange { start, end }, .. }: Times) -> Overview {
+fn unread(error: &dyn std::error::Error, TimeRange { start, end }: TimeRange) -> Overview {
     let detail = format!("the timeline can't be read: {error}");
     let (state, origin_kind) = (CoverageState::Elsewhere, OriginKind::Recorder);
     let span = SummarySpan { start, end, state, origin_kind, cause: None, detail, spans: 1 };
-    Overview { spans: vec![span], standby: Vec::new(), other_devices: Vec::new(), doubted: Vec::new() }
+    Overview { account: vec![span], ..Overview::default() }
 }
 
-/// How much of a gap another stream has.
-fn recorded_within(other: &Overview, gap: &SummarySpan) -> Duration {
-    let later = &other.spans[other.spans.partition_point(|span| span.end <= gap.start)..];
-    let within = later.iter().take_while(|span| span.start < gap.end);
-    let recorded = within.filter(|span| matches!(span.state, CoverageState::Recorded | CoverageState::Tail));
-    recorded.map(|span| span.end.min(gap.end).since(span.start.max(gap.start))).sum()
+/// Returns the times in which a stream was recorded, in order.
+fn recorded_times(overview: &Overview, now: UnixMicros) -> Vec<TimeRange> {
+    let recorded = overview.account.iter().filter(|span| span.counted(now) == Counted::Recorded);
+    recorded.map(|span| TimeRange::new(span.start, span.end)).collect()
+}
+
+/// Returns how much of a span is covered by these times, which are in order.
+fn length_within(times: &[TimeRange], span: &SummarySpan) -> Duration {
+    let later = &times[times.partition_point(|time| time.end <= span.start)..];
+    let within = later.iter().take_while(|time| time.start < span.end);
+    within.map(|time| time.end.min(span.end).since(time.start.max(span.start))).sum()
 }
 
 /// The first incidents of one kind, and how many more there are.
-fn worst(found: &Gaps, unknown: bool) -> (Vec<ReportedGap>, usize) {
+fn worst(found: &Gaps, unknown: bool, listed_max: usize) -> (Vec<ReportedGap>, usize) {
     let incidents = found.incidents.iter().filter(|incident| incident.unknown == unknown);
-    let listed = incidents.clone().take(LISTED_MAX).filter_map(|incident| {
+    let listed = incidents.clone().take(listed_max).filter_map(|incident| {
         let first = found.of(incident).next()?;
         let is_shared = found.of(incident).all(|gap| gap.detail == first.detail);
         Some(ReportedGap {
@@ -210,11 +234,13 @@ fn worst(found: &Gaps, unknown: bool) -> (Vec<ReportedGap>, usize) {
             recorded_instead: first.recorded_instead.clone(),
         })
     });
-    (listed.collect(), incidents.count().saturating_sub(LISTED_MAX))
+    (listed.collect(), incidents.count().saturating_sub(listed_max))
 }
 
 #[cfg(test)]
 mod tests {
+    use timeline::coverage::GapCause;
+
     use super::*;
 
     fn at(seconds: i64) -> UnixMicros {
@@ -223,15 +249,8 @@ mod tests {
 
     /// Each part is its end in seconds, and a state or a cause.
     fn overview(parts: &[(i64, &str)]) -> Overview {
-        let (mut start, mut all) = (
-            at(0),
-            Overview {
-                spans: Vec::new(),
-                standby: Vec::new(),
-                other_devices: Vec::new(),
-                doubted: Vec::new(),
-            },
-        );
+        let mut start = at(0);
+        let mut all = Overview::default();
         for &(end, what) in parts {
             let (state, cause) = match what {
                 "recorded" | "standby" => (CoverageState::Recorded, None),
@@ -240,8 +259,9 @@ mod tests {
                 "pending" => (CoverageState::Pending, None),
                 cause => (CoverageState::Gap, GapCause::from_str_name(&format!("GAP_CAUSE_{cause}"))),
             };
-            all.standby.extend((what == "standby").then_some(TimeRange::new(start, at(end))));
-            all.spans.push(SummarySpan {
+            all.taken_over.extend((what == "standby").then_some(TimeRange::new(start, at(end))));
+            all.kept.extend((state == CoverageState::Recorded).then_some(TimeRange::new(start, at(end))));
+            all.account.push(SummarySpan {
                 start,
                 end: at(end),
                 state,
@@ -258,7 +278,7 @@ mod tests {
     /// Of the first 1,000 seconds, at their end.
     fn tally(timelines: &[(&str, &[(i64, &str)])]) -> ReportedSite {
         let streams: Vec<StreamId> = timelines.iter().map(|(stream, _)| stream.parse().unwrap()).collect();
-        let read = |stream: &StreamId| {
+        let read = |stream: &StreamId, _| {
             Ok(overview(timelines.iter().find(|(name, _)| *name == stream.as_str()).unwrap().1))
         };
         let surveyed = SurveyedSite {
@@ -267,7 +287,7 @@ mod tests {
             may_have_more_streams: false,
             overview: &read,
         };
-        site(&surveyed, &[], Times { range: TimeRange::new(at(0), at(1000)), now: at(1000) })
+        site(&surveyed, &[], Times { range: TimeRange::new(at(0), at(1000)), now: at(1000) }, LISTED_MAX)
     }
 
     #[test]
@@ -286,8 +306,12 @@ mod tests {
                 ],
             ),
         ]);
-        assert_eq!((shop.cameras, shop.recorded_s, shop.missing_s, shop.unknown_s), (2, 1400.0, 490.0, 0.0));
-        assert_eq!(shop.describe_share(), "74.07%");
+        assert_eq!((shop.cameras, shop.recorded_s, shop.missing_s, shop.unknown_s), (2, 1500.0, 490.0, 0.0));
+        assert_eq!(
+            [shop.describe_share(), shop.describe_counted(), shop.describe_off_site()],
+            ["75.37%", "99.50%", "66.66%"]
+        );
+        assert_eq!(Vec::from_iter(shop.by_camera.iter().map(|one| one.recorded_s)), [900.0, 600.0]);
         assert_eq!(shop.describe_causes(), "disk full 4 min 50 s, camera down 3 min 20 s");
         assert_eq!(
             Vec::from_iter(shop.gaps.iter().map(|gap| gap.describe(&shop))),

@@ -15,13 +15,14 @@ use super::time::Clock;
 use crate::client::{Verbatim, clean};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// The most single gaps printed.
+/// The most single gaps that are printed of several sites.
 const GAPS_MAX: usize = 40;
 
 /// Arguments of `holdfast report`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
-The worst site comes first. A period has at most 31 days. Lengths of gaps are summed over a site's cameras.
+The worst site comes first. A period has at most 366 days, and its footage may have expired.
+COUNTED is the share of it in which the cameras were to be recorded. Lengths of gaps are summed over a site's cameras.
 The exit status is 0 only if everything is known to be recorded and no drill failed.")]
 pub struct Args {
     /// How far back to look: 90s, 30m, 24h, 7d, or a time such as yesterday
@@ -75,13 +76,25 @@ impl Args {
 
 fn describe(report: &RecordingReport, clock: &Clock, colours: bool) -> String {
     let mut text = format!("{}\n", clock.heading(report.range.from_us, report.range.to_us));
-    let mut table =
-        Table::with_heading(&["SITE", ">RECORDED", "TAKEOVERS", "DRILLS", ">STORAGE LEFT", "GAPS"]);
+    let mut table = Table::with_heading(&[
+        "SITE",
+        ">RECORDED",
+        ">COUNTED",
+        ">OFF SITE",
+        ">OLDEST",
+        "TAKEOVERS",
+        "DRILLS",
+        ">STORAGE LEFT",
+        "GAPS",
+    ]);
     for site in &report.sites {
         let bad_if = |is_bad| if is_bad { Tone::Bad } else { Tone::Plain };
         table.row([
             cell(site.title()),
             number(site.describe_share()).tone(bad_if(site.missing_s > 0.0)),
+            number(site.describe_counted()),
+            number(site.describe_off_site()),
+            number(site.describe_oldest(clock.now)),
             cell(site.describe_takeovers()),
             cell(site.describe_drills()).tone(bad_if(site.failed_drills() > 0)),
             number(site.describe_storage()),
@@ -95,7 +108,7 @@ fn describe(report: &RecordingReport, clock: &Clock, colours: bool) -> String {
         .sites
         .iter()
         .flat_map(|site| site.gaps.iter().chain(&site.unknown).map(move |gap| (site, gap)));
-    let gaps: Vec<_> = gaps.take(GAPS_MAX).collect();
+    let gaps: Vec<_> = gaps.take(if report.sites.len() == 1 { usize::MAX } else { GAPS_MAX }).collect();
     let mut table = Table::new("");
     for (site, gap) in &gaps {
         table.row([cell(site.title()), cell(clock.short(gap.period.from_us)), cell(gap.describe(site))]);
@@ -106,7 +119,7 @@ fn describe(report: &RecordingReport, clock: &Clock, colours: bool) -> String {
     let all = |site: &ReportedSite| site.gap_count() + site.unknown.len() + site.unknown_more;
     let more = report.sites.iter().map(all).sum::<usize>() - gaps.len();
     if more > 0 {
-        text += &format!("and {more} more: `holdfast gaps` lists them\n");
+        text += &format!("and {more} more: `--site` lists those of one site\n");
     }
     text.push('\n');
     text.extend(report.caveats().into_iter().chain([report.headline()]).map(|line| clean(&line) + "\n"));
@@ -139,6 +152,9 @@ mod tests {
             gaps: vec![gap],
             camera_names: [("door".to_owned(), "Tür".to_owned())].into(),
             gaps_more: 2,
+            counted_share: Some(1.0),
+            off_site_s: 90.0,
+            oldest_us: Some(from),
             storage_days: Some(12.9),
             ..ReportedSite::new(SiteId::new("shop-1").unwrap())
         };
@@ -147,10 +163,10 @@ mod tests {
         let text = describe(&report, &Clock::utc(to), false);
         assert_eq!(
             text.split_once("\n\n").unwrap().1,
-            "SITE    RECORDED  TAKEOVERS  DRILLS  STORAGE LEFT  GAPS\n\
-             shop-1    75.00%                          12 days  camera down 1 min\n\n\
+            "SITE    RECORDED  COUNTED  OFF SITE  OLDEST  TAKEOVERS  DRILLS  STORAGE LEFT  GAPS\n\
+             shop-1    75.00%  100.00%    50.00%   4 min                          12 days  camera down 1 min\n\n\
              shop-1  00:00:00 UTC  Tür for 1 min: camera down (reset [2J)\n\
-             and 2 more: `holdfast gaps` lists them\n\n\
+             and 2 more: `--site` lists those of one site\n\n\
              1 of 1 site with gaps\n"
         );
     }

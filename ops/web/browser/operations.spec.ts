@@ -79,6 +79,13 @@ test('a drill is run, and its report prints on one page', async ({ page }) => {
   await expect(page.locator('.report tbody a[href^="/drills/"]').first()).toBeVisible();
   await review(page);
   expect(readFileSync(await download(page, /CSV/), 'utf8')).toContain('\r\nshop-2,');
+  await page.getByRole('button', { name: 'A year' }).click();
+  await expect(page.locator('.report tbody tr').first()).toContainText('% of the period counted');
+  await page.emulateMedia({ media: 'print' });
+  await expect(page.getByText('Holdfast recording report')).toBeVisible();
+  await expect(page.getByText('The time zone is ')).toBeVisible();
+  await expect(page.locator('.report details p:visible')).toHaveCount(await page.locator('.report details p').count());
+  await page.emulateMedia({ media: 'screen' });
   await page.goto('/drills');
 
   // Last, since nothing can close the print dialog.

@@ -13,7 +13,8 @@ use wire::{OriginId, proto};
 use super::context::SessionHooks;
 use super::control::check_welcome;
 use super::session::ReplicationSession;
-use super::source::ReplicationSource;
+use super::source::{RecorderKind, ReplicationSource};
+use super::storage::copy_contents;
 
 /// How this machine reaches the hub node that stores a site's footage.
 pub trait Route: Sync {
@@ -95,6 +96,7 @@ impl Forwarder<'_> {
         let policies = self.source.replication.rules().policies.clone();
         let purpose =
             if self.source.recorder.is_copies() { proto::Purpose::Copies } else { proto::Purpose::Host };
+        let is_partner = self.source.recorder == RecorderKind::Partner;
         let hello = proto::Hello {
             protocol_min: wire::PROTOCOL,
             protocol_max: wire::PROTOCOL,
@@ -103,6 +105,9 @@ impl Forwarder<'_> {
             purpose: purpose.into(),
             policies: policies.to_proto(),
             hosted: self.source.site.as_str().to_owned(),
+            disk: is_partner
+                .then(|| copy_contents(&self.source.archive, &self.source.site, wire::clock::wall()))
+                .flatten(),
             ..Default::default()
         };
         let owner =

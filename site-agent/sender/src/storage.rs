@@ -131,6 +131,19 @@ pub fn disk_contents(archive: &ArchiveReader, site: &SiteId, now: UnixMicros) ->
     DiskContents { runs, complete_since: complete_since(archive, site, now).ok()? }.to_proto()
 }
 
+/// What the archive has of the copy that this machine has recorded as a site's partner. `None` if it can't tell.
+pub(crate) fn copy_contents(
+    archive: &ArchiveReader,
+    site: &SiteId,
+    now: UnixMicros,
+) -> Option<proto::DiskContents> {
+    let runs = BTreeSet::from_iter(archive.map_site_ledgers(site, |ledger, record| {
+        (ledger.origin.kind() == OriginKind::Partner && (record.bytes > 0 || !record.ended))
+            .then_some(ledger.origin)
+    }));
+    DiskContents { runs, complete_since: now }.to_proto().filter(|_| !archive.is_index_lost())
+}
+
 /// How long a camera's footage is kept; infinite without a limit.
 fn retained_s((rate, policy): &(f64, RetentionPolicy)) -> f64 {
     let by_age = policy.age_max.map_or(f64::INFINITY, |age| age.as_secs_f64());

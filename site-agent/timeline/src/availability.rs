@@ -9,7 +9,7 @@ use wire::proto::Tombstone;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginKind, RangeSet, Seq, SiteId, StreamId, TimeRange};
 
-use crate::coverage::Losses;
+use crate::coverage::{self, Losses};
 
 /// How far a site's clock may be ahead of ours, with a margin.
 const AHEAD: Duration = Duration::from_secs(12 * 3600);
@@ -54,9 +54,8 @@ pub fn availability(
         let others = piece.iter().filter(|stored| !is_copy(stored));
         others.clone().for_each(|stored| count_segment(archive, stored, &freed, losses, &mut found));
         // A partner's copy only counts where nothing else is to be had.
-        let is_lost = |stored: &StoredEntry| {
-            stored.gone || (!stored.present && losses.runs.contains(&stored.ledger.origin))
-        };
+        let is_lost =
+            |stored: &StoredEntry| stored.gone || (!stored.present && losses.recorder_lacks(stored));
         let covered: RangeSet = others
             .filter(|stored| stored.entry.segment().is_some() && !is_lost(stored))
             .map(micros)
@@ -64,7 +63,7 @@ pub fn availability(
         let needed = piece
             .iter()
             .filter(is_copy)
-            .filter(|stored| !stored.gone && !covered.contains_all(micros(stored)));
+            .filter(|stored| !is_lost(stored) && !covered.contains_all(micros(stored)));
         needed.filter_map(|stored| stored.entry.segment()).for_each(|segment| found.at_site += segment.bytes);
     })?;
     for misdated in archive.doubted_footage((site, stream)) {
@@ -111,7 +110,7 @@ pub fn locate_segments(
 }
 
 fn micros(stored: &StoredEntry) -> std::ops::Range<u64> {
-    stored.start.0.max(0).unsigned_abs()..stored.end.0.max(0).unsigned_abs()
+    coverage::micros(stored.start)..coverage::micros(stored.end)
 }
 
 /// Adds an entry to the amounts in `found`, if it is a segment.
@@ -144,7 +143,7 @@ fn locate(
 ) -> Option<SegmentLocation> {
     let record = archive.ledger(&stored.ledger)?;
     let is_freed = freed.iter().any(|(of, seqs)| *of == stored.ledger && seqs.contains(stored.seq.0));
-    let is_lost = losses.runs.contains(&stored.ledger.origin);
+    let is_lost = losses.recorder_lacks(stored);
     let to_come = !is_gone(&record, stored.seq);
     let at_site = record.is_recorded_by_site() && !is_freed && !is_lost && (stored.present || to_come);
     // Footage recorded by another hub machine counts as being at the hub.

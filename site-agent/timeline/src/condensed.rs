@@ -65,7 +65,14 @@ pub(crate) fn read(
         if !seqs.is_empty() {
             let ledger = ledger.clone();
             let cause = proto::GapCause::Unspecified;
-            unreadable.push(Tombstone { ledger, seqs, start: range.start, end: range.end, cause });
+            unreadable.push(Tombstone {
+                ledger,
+                seqs,
+                start: range.start,
+                end: range.end,
+                cause,
+                by_hub: false,
+            });
         }
         let mut splitter = ExtentSplitter { archive, ledger, record, boundaries, pruned: record.pruned() };
         history.recordings.extend(splitter.split_all(&extents, range)?);
@@ -129,7 +136,7 @@ fn add_extent(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerStat
     match extent.kind {
         Some(ExtentKind::Segments(_)) => {
             let acked = in_ranges(&record.acked_ranges, Seq(seqs.start));
-            history.pruned.push(PrunedFootage { ledger, seqs, start, end, acked, by_site });
+            add_joined(&mut history.pruned, PrunedFootage { ledger, seqs, start, end, acked, by_site });
         }
         Some(ExtentKind::Gap(gap)) => {
             writer.add_gap(history, GapEntry { start, end, cause: gap.cause(), detail: gap.detail, by_site });
@@ -137,9 +144,27 @@ fn add_extent(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerStat
         Some(ExtentKind::Deletion(deleted)) => {
             let Ok(ledger) = LedgerId::from_proto(deleted.ledger.as_ref()) else { return };
             let seqs = RangeSet::from_proto(&deleted.seqs);
-            writer.add_tombstone(history, Tombstone { ledger, seqs, start, end, cause: deleted.cause() });
+            let cause = deleted.cause();
+            writer.add_tombstone(history, Tombstone { ledger, seqs, start, end, cause, by_hub: !by_site });
         }
         None => {}
+    }
+}
+
+/// Adds pruned footage, as a part of the footage before it if it continues that. So a year costs no more than its outages.
+fn add_joined(all: &mut Vec<PrunedFootage>, new: PrunedFootage) {
+    let continues = |last: &&mut PrunedFootage| {
+        last.end == new.start
+            && last.seqs.end <= new.seqs.start
+            && last.acked == new.acked
+            && last.ledger == new.ledger
+    };
+    match all.last_mut().filter(continues) {
+        Some(last) => {
+            last.end = new.end;
+            last.seqs.end = new.seqs.end;
+        }
+        None => all.push(new),
     }
 }
 

@@ -118,7 +118,7 @@ impl FactsQuery {
 #[serde(default)]
 pub(crate) struct StreamFacts {
     pub(crate) recordings: Vec<RecordedSegment>,
-    pruned: Vec<PrunedFootage>,
+    pub(crate) pruned: Vec<PrunedFootage>,
     pub(crate) tails: Vec<UnfinishedSegment>,
     /// Unfinished segments that are sent in place of `tails`, to a node that can't read them and so must not plan with them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -250,6 +250,12 @@ impl StreamFacts {
     /// Returns the entries whose footage was deleted, also by a partner, or can't be read.
     pub(crate) fn losses(&self) -> impl Iterator<Item = &Tombstone> {
         self.gone.iter().chain(&self.gone_at_partner).chain(&self.unreadable)
+    }
+
+    /// Returns the time from the first run of the site's own recorder to its last entry, as far as these facts have its runs.
+    pub(crate) fn told_by_site(&self) -> Option<TimeRange> {
+        let own = self.runs.iter().filter(|run| run.by_site);
+        own.map(|run| TimeRange::new(run.opened, run.last)).reduce(TimeRange::hull)
     }
 
     fn set_entries(&mut self, found: StreamHistory) {
@@ -398,7 +404,10 @@ fn add_entry(known: &mut StreamHistory, partner_runs: &BTreeSet<OriginId>, index
         Some(Kind::Tombstone(gone)) => {
             if let Ok(ledger) = LedgerId::from_proto(gone.ledger.as_ref()) {
                 let seqs = RangeSet::from_proto(&gone.seqs);
-                writer.add_tombstone(known, Tombstone { ledger, seqs, start, end, cause: gone.cause() });
+                writer.add_tombstone(
+                    known,
+                    Tombstone { ledger, seqs, start, end, cause: gone.cause(), by_hub: !indexed.by_site },
+                );
             }
         }
         Some(Kind::Segment(_) | Kind::Salvage(_) | Kind::Event(_)) | None => {}

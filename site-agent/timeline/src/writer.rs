@@ -4,6 +4,9 @@ use wire::{OriginId, OriginKind};
 
 use crate::coverage::{GapEntry, StreamHistory, Tombstone};
 
+/// How many of the latest deletions a new one may continue.
+const DELETIONS_COMPARED: usize = 4;
+
 /// The kind of machine or source whose ledger has an entry.
 #[derive(Clone, Copy)]
 pub(crate) enum EntryWriter {
@@ -34,9 +37,24 @@ impl EntryWriter {
     }
 
     pub(crate) fn add_tombstone(self, history: &mut StreamHistory, tombstone: Tombstone) {
-        match self {
-            Self::Recorder | Self::Card => history.gone.push(tombstone),
-            Self::OtherPartner => history.gone_at_partner.push(tombstone),
+        let all = match self {
+            Self::Recorder | Self::Card => &mut history.gone,
+            Self::OtherPartner => &mut history.gone_at_partner,
+        };
+        // A deletion that continues an earlier one becomes a part of that. Those of site and hub alternate.
+        let continues = |earlier: &&mut Tombstone| {
+            earlier.end == tombstone.start
+                && tombstone.start < tombstone.end
+                && (earlier.cause, earlier.by_hub) == (tombstone.cause, tombstone.by_hub)
+                && earlier.ledger == tombstone.ledger
+                && earlier.seqs.iter().next_back().map(|seqs| seqs.end) == tombstone.seqs.first()
+        };
+        match all.iter_mut().rev().take(DELETIONS_COMPARED).find(continues) {
+            Some(earlier) => {
+                earlier.end = tombstone.end;
+                tombstone.seqs.iter().for_each(|seqs| earlier.seqs.insert(seqs));
+            }
+            None => all.push(tombstone),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Footage that is lost with a site's disk or with a hub node is called lost, for as long as it is.
 
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -108,6 +109,114 @@ fn footage_that_was_only_on_a_sites_former_disk_is_lost_until_that_disk_is_back(
         await_all(hub, "yard-1", first, "recorded")?;
         await_holds(hub, &["confirmed", "confirmed"])?;
         await_all(hub, "yard-1", second, "disk_lost")
+    });
+}
+
+/// Returns the seconds of a period that the report on all sites calls recorded and missing at the shop.
+fn reported(hub: &Daemon, (from, to): Period) -> anyhow::Result<[f64; 2]> {
+    let report = hub.get(&format!("/report?from={}&to={}", from.0, to.0))?;
+    let seconds = |key: &str| report["sites"][0][key].as_f64().with_context(|| report.to_string());
+    Ok([seconds("recorded_s")?, seconds("missing_s")?])
+}
+
+fn length_s((from, to): Period) -> f64 {
+    to.since(from).as_secs_f64()
+}
+
+#[test]
+fn footage_that_a_snapshot_has_undone_or_that_a_revoked_recorder_has_is_missing_in_the_report() {
+    let on_demand = CameraPlan { replicate: ReplicationMode::OnDemand, ..camera("yard-1") };
+    play(&[site("shop-1", vec![on_demand])], &QUICK, |scene| {
+        scene.start()?;
+        let (hub, agent) = (&scene.rig.hubs[0], &scene.rig.sites[0]);
+        let before = next_segment(hub, "yard-1", "at_site")?;
+        agent.signal("STOP")?;
+        let copied = Command::new("cp").arg("-a").arg(&agent.archive).arg(scene.file("snapshot")).status()?;
+        agent.signal("CONT")?;
+        ensure!(copied.success(), "the snapshot wasn't taken");
+        let undone = next_segment(hub, "yard-1", "at_site")?;
+        ensure!(reported(hub, undone)? == [length_s(undone), 0.0], "it isn't reported as recorded");
+
+        agent.kill()?;
+        std::fs::remove_dir_all(&agent.archive)?;
+        std::fs::rename(scene.file("snapshot"), &agent.archive)?;
+        scene.rig.start_agent(0)?;
+        await_all(hub, "yard-1", undone, "disk_lost")?;
+        await_all(hub, "yard-1", before, "at_site")?;
+        ensure!(reported(hub, undone)? == [0.0, length_s(undone)], "it is still reported as recorded");
+
+        agent.kill()?;
+        hub.holdfast("revoke shop-1")?;
+        await_all(hub, "yard-1", before, "disk_lost")?;
+        ensure_listed_as_lost(hub, "yard-1", before)?;
+        ensure!(reported(hub, before)? == [0.0, length_s(before)], "it is still reported as recorded");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_node_with_an_empty_vault_knows_what_it_has_lost_and_what_had_expired() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        scene.rig.hubs[0].set_wait(0)?;
+        scene.start()?;
+        let (hub, agent) = (&scene.rig.hubs[0], &scene.rig.sites[0]);
+        let expired = next_segment(hub, "till-1", "recorded")?;
+        hub.holdfast("retention set shop-1 --days 0.00005 --yes")?;
+        await_all(hub, "till-1", expired, "expired")?;
+        hub.holdfast("retention set shop-1 --days 30 --yes")?;
+        ensure!(reported(hub, expired)? == [length_s(expired), 0.0], "expiry has changed the report");
+        let held = next_segment(hub, "till-1", "recorded")?;
+        hold(hub, "till-1", held, false)?;
+        await_holds(hub, &["confirmed"])?;
+        // By then the node has written down what has expired.
+        next_segment(hub, "till-1", "recorded")?;
+
+        agent.kill()?;
+        hub.kill()?;
+        std::fs::remove_dir_all(&hub.store)?;
+        hub.start()?;
+        await_all(hub, "till-1", held, "disk_lost")?;
+        await_holds(hub, &["lost"])?;
+
+        scene.rig.start_agent(0)?;
+        await_all(hub, "till-1", held, "recorded")?;
+        await_holds(hub, &["confirmed"])?;
+        await_all(hub, "till-1", expired, "expired")?;
+        ensure!(
+            reported(hub, expired)? == [length_s(expired), 0.0],
+            "the empty vault has changed the report"
+        );
+        hub.holdfast("site remove shop-1 --running")?;
+        ensure!(reported(hub, held)? == [length_s(held), 0.0], "the closed shop has left the report");
+        Ok(())
+    });
+}
+
+#[test]
+#[ignore = "long: a hub of three nodes for one report; ops/test.sh --long"]
+fn a_dead_node_that_a_site_was_moved_to_makes_only_its_own_time_unknown() {
+    cluster::play_with(three_nodes(), |cluster| {
+        let keeper = cluster.keeper(0)?;
+        let [former, new] = [0, 1].map(|next| &cluster.hubs[(keeper + next) % 3]);
+        let earlier = next_segment(former, CAMERA, "recorded")?;
+        next_segment(former, CAMERA, "recorded")?;
+        former.holdfast(&format!("vault move shop-1 --to {}", new.name))?;
+        eventually("the site has moved", PATIENCE, || {
+            ensure!(cluster.keeper(0)? != keeper, "it hasn't");
+            Ok(())
+        })?;
+        let moved = wall();
+        // Nodes tell each other every 5 s how far back they go.
+        while next_segment(new, CAMERA, "recorded")?.1.since(moved) < Duration::from_secs(12) {}
+        let two_days = (earlier.1 - Duration::from_secs(2 * 86_400), earlier.1);
+        let before = reported(former, two_days)?;
+        new.kill()?;
+        let report = former.get(&format!("/report?from={}&to={}", two_days.0.0, two_days.1.0))?;
+        ensure!(
+            report["sites"][0]["unknown_s"] == 0.0 && reported(former, two_days)? == before,
+            "{before:?}: {report:#}"
+        );
+        Ok(())
     });
 }
 

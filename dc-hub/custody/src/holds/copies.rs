@@ -32,15 +32,12 @@ impl HeldFootage {
             hold.cameras.is_empty() || hold.cameras.iter().any(|id| id.local() == stream.camera())
         });
         let (losses, disk) = (losses_of(state, site), self.keepers.disk_of(site));
-        let has_recorder =
-            state.site(site).is_some_and(|known| !known.revoked && known.trusts(known.certificate));
         let (mut single, mut in_cases) = (RangeSet::new(), None);
         for stream in &streams {
             let (mut at_hub, mut elsewhere) = (RangeSet::new(), RangeSet::new());
             let visit = |one: &StoredEntry, times: Range<u64>, found: SegmentLocation| {
-                let is_at_site =
-                    found.at_site && has_recorder && !disk.as_ref().is_some_and(|disk| lacks(disk, one));
-                if is_at_site || self.is_at_its_recorder(state, one) {
+                let is_at_site = found.at_site && !disk.as_ref().is_some_and(|disk| lacks(disk, one));
+                if is_at_site || (self.is_at_its_recorder(state, one) && !losses.recorder_lacks(one)) {
                     elsewhere.insert(times);
                 } else if found.at_hub {
                     at_hub.insert(times);

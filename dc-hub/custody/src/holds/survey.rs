@@ -30,7 +30,9 @@ pub(super) async fn run(footage: &Arc<HeldFootage>, log: &control_log::ControlLo
         // A new hold, a new loss and a new case don't wait for the next round.
         let has_same_cases = before.cases().revision() == state.cases().revision();
         findings.retain(|(name, _), _| {
-            let losses = |state: &ControlState| state.site(name).map(|site| site.losses.clone());
+            let losses = |state: &ControlState| {
+                state.site(name).map(|site| (site.losses.clone(), site.has_recorder()))
+            };
             !is_round && has_same_cases && losses(&before) == losses(&state)
         });
         before = state.clone();

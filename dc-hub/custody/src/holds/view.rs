@@ -81,12 +81,13 @@ fn detail(site: &SiteRecord, hold: &Hold, now: Option<TrustedTime>) -> &'static 
 
 /// Whether a loss that the log knows could concern the hold. Only its timelines tell for sure.
 pub(super) fn may_be_lost(state: &ControlState, view: &HoldView) -> bool {
-    let Some(losses) = state.site(&view.site).map(|site| &site.losses) else { return false };
+    let Some(site) = state.site(&view.site) else { return false };
+    let losses = &site.losses;
     let is_active = !view.over && view.released_us.is_none();
     let is_forgotten =
         losses.forgotten.iter().any(|time| time.from < view.to_us && view.from_us < time.until);
-    is_active
-        && (is_forgotten || !losses.runs.is_empty() || losses.nodes.values().any(|loss| overlaps(loss, view)))
+    let lacks_runs = !site.has_recorder() || !losses.runs.is_empty() || !losses.cut_runs.is_empty();
+    is_active && (is_forgotten || lacks_runs || losses.nodes.values().any(|loss| overlaps(loss, view)))
 }
 
 fn overlaps(loss: &NodeLoss, view: &HoldView) -> bool {

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use service::workers::Worker;
 use tokio::sync::broadcast::error::RecvError;
 use wire::proto::RecalledKind;
+use wire::session::disk_contents::DiskContents;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
 use super::{ANSWER_TIMEOUT, Keepers};
@@ -66,6 +67,15 @@ impl LedgerInventory {
             stored: record.stored().iter().collect(),
             deleted: record.gone().difference(&record.acked()).iter().collect(),
         })
+    }
+
+    /// Returns what remains true of it once its vault is lost, or `None` if nothing of it was deleted.
+    pub(super) fn only_deleted(self) -> Option<Self> {
+        (!self.deleted.is_empty()).then(|| Self { held: Vec::new(), stored: Vec::new(), ..self })
+    }
+
+    pub(super) fn deleted_count(&self) -> u64 {
+        self.deleted.iter().map(|seqs| seqs.end - seqs.start).sum()
     }
 }
 
@@ -208,6 +218,25 @@ impl Keepers {
                 Err(error) => {
                     tracing::warn!(%site, %error, "can't note which of a site's footage another node has")
                 }
+            }
+        }
+    }
+
+    /// Notes which of the footage on a site's disk had expired in vaults that are lost, so that the site doesn't send it again.
+    pub async fn recall_expiry(&self, site: &SiteId, disk: &DiskContents) {
+        let state = self.log.state();
+        let removed = state.nodes().iter().filter(|(_, node)| node.removed);
+        let of_removed = removed.filter_map(|(node, _)| Some((*node, self.last_word(*node, site)?)));
+        let own = self.former_vault.as_ref().map(|former| (self.me, former.deleted(site)));
+        for (node, ledgers) in Vec::from_iter(of_removed.chain(own)) {
+            let at_site = ledgers.into_iter().filter(|known| disk.runs.contains(&known.ledger.origin));
+            let ledgers = at_site.filter_map(LedgerInventory::only_deleted).collect();
+            let inventory = Inventory { ledgers, is_forwarding: false };
+            let archive = self.vault.archive().clone();
+            let name = site.clone();
+            let noted = tokio::task::spawn_blocking(move || inventory.note(&archive, &name, node)).await;
+            if let Ok(Err(error)) = noted {
+                tracing::warn!(%site, %error, "can't note which of a site's footage has expired");
             }
         }
     }

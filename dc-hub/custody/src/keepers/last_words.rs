@@ -1,5 +1,5 @@
 //! What every other node has last said that it has, in a hub without an object store. When a keeper dies, this tells its successor
-//! which footage the site needn't send again.
+//! which footage the site needn't send again. The last word of a removed node still says what had expired there.
 //!
 //! A last word that is old or missing only makes the site send more. It never leads to an acknowledgement.
 
@@ -110,8 +110,6 @@ pub(super) async fn run(keepers: &Keepers, worker: &Worker) {
     let others = || {
         let state = keepers.log.state();
         let keeps_sites = state.full_voters().any(|node| node == keepers.me);
-        let is_removed = |node: &NodeId| state.nodes().get(node).is_some_and(|known| known.removed);
-        keepers.last_words.lock().0.retain(|node, _| !is_removed(node));
         Vec::from_iter(state.full_voters().filter(|node| keeps_sites && *node != keepers.me))
     };
     let ask = |node| async move { keepers.learn_last_word(node).await.unwrap_or_default() };

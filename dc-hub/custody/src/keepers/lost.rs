@@ -4,48 +4,40 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::VaultArchive;
-use cluster::facts::keep_asking;
-use cluster::relay::call;
+use archive::{LedgerRecord, VaultArchive};
 use decide::NodeId;
 use decide::control::losses::{DiskReport, ForgottenTime, LOST_RUNS_MAX, LossCommand, NodeLoss};
 use decide::control::{ControlCommand, ControlState, FootagePeriod, SiteRecord};
-use serde::{Deserialize, Serialize};
 use service::workers::Worker;
 use timeline::coverage::{Losses, LostPeriod};
 use wire::session::disk_contents::DiskContents;
-use wire::{OriginId, SiteId, StreamId, TimeRange, UnixMicros};
+use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
-use super::{ANSWER_TIMEOUT, Keepers, NOT_COMMITTED, RETRY_INTERVAL};
+use super::{Keepers, NOT_COMMITTED, RETRY_INTERVAL};
 
-call!(pub(super) OLDEST = "keepers/oldest": () => Oldest, within ANSWER_TIMEOUT);
-
-/// All nodes keep asking, since the answer is needed once a node is dead.
-const ASK_INTERVAL: Duration = Duration::from_secs(5);
 const TICK: Duration = Duration::from_millis(250);
 
-/// How far back a node has footage.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Oldest {
-    at: UnixMicros,
-    /// When the earliest run began of which it has any.
-    since: BTreeMap<SiteId, UnixMicros>,
+/// A machine that has recorded footage of a site, and keeps it until the hub asks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Holder {
+    Site,
+    Partner,
 }
 
-pub(super) fn oldest(keepers: &Keepers, (): ()) -> Result<Oldest, String> {
-    let (at, mut since) = (wire::clock::wall(), BTreeMap::new());
-    let runs = keepers.vault.archive().map_ledgers(|_, record| {
-        (record.bytes > 0 || !record.ended).then(|| Some((record.site().ok()?, record.opened()))).flatten()
-    });
-    for (site, opened) in runs {
-        let earliest = since.entry(site).or_insert(opened);
-        *earliest = opened.min(*earliest);
+impl Holder {
+    fn of(run: OriginId) -> Self {
+        if run.kind() == OriginKind::Partner { Self::Partner } else { Self::Site }
     }
-    Ok(Oldest { at, since })
+
+    fn has_recorded(self, ledger: &LedgerId, record: &LedgerRecord) -> bool {
+        Self::of(ledger.origin) == self && (self == Self::Partner || record.is_recorded_by_site())
+    }
 }
 
+/// Returns the footage of a site that the hub can't count on.
 pub fn losses_of(state: &ControlState, site: &SiteId) -> Losses {
-    let Some(known) = state.site(site).map(|site| &site.losses) else { return Losses::default() };
+    let Some(record) = state.site(site) else { return Losses::default() };
+    let known = &record.losses;
     let period = |(node, loss): (&NodeId, &NodeLoss)| {
         let name = state.host_of_node(*node).map_or_else(|| node.to_string(), |(host, _)| host.to_string());
         let rest =
@@ -54,7 +46,7 @@ pub fn losses_of(state: &ControlState, site: &SiteId) -> Losses {
         LostPeriod { time: TimeRange::new(loss.from, loss.until), is_site_heard: loss.is_site_heard, detail }
     };
     let forgotten = |time: &ForgottenTime| {
-        let detail = "whatever was recorded is lost: a hub node was put back to a snapshot, and the site no longer has it";
+        let detail = "whatever was recorded is lost: a hub node has lost its vault or was put back to a snapshot, and the site no longer has it";
         LostPeriod {
             time: TimeRange::new(time.from, time.until),
             is_site_heard: true,
@@ -62,7 +54,14 @@ pub fn losses_of(state: &ControlState, site: &SiteId) -> Losses {
         }
     };
     let periods = known.nodes.iter().map(period).chain(known.forgotten.iter().map(forgotten));
-    Losses { runs: known.runs.clone(), periods: periods.collect() }
+    Losses {
+        runs: known.runs.clone(),
+        cut_runs: known.cut_runs.clone(),
+        is_recorder_gone: !record.has_recorder(),
+        is_partner_gone: state.partner_of(site).is_none(),
+        removed: record.removed.as_ref().map(|removed| removed.at),
+        periods: periods.collect(),
+    }
 }
 
 /// For each site, the time from its last entry in the vault until now. Call it before any site connects: if the node turns
@@ -91,11 +90,16 @@ pub fn streams_with_losses(site: &SiteRecord) -> impl Iterator<Item = StreamId> 
     })
 }
 
-/// The latest ended runs of which the hub lacks footage, and the site has none.
-fn lost_runs(archive: &VaultArchive, site: &SiteId, at_site: &BTreeSet<OriginId>) -> BTreeSet<OriginId> {
+/// The latest ended runs of a holder of which the hub lacks footage, and that aren't among those that it still has.
+fn lost_runs(
+    archive: &VaultArchive,
+    site: &SiteId,
+    holder: Holder,
+    kept: &BTreeSet<OriginId>,
+) -> BTreeSet<OriginId> {
     let mut runs = archive.map_site_ledgers(site, |ledger, record| {
         let is_awaited = || !record.missing().difference(&record.elsewhere()).is_empty();
-        (record.is_recorded_by_site() && !at_site.contains(&ledger.origin) && is_awaited())
+        (holder.has_recorded(ledger, record) && !kept.contains(&ledger.origin) && is_awaited())
             .then(|| (record.opened(), ledger.origin))
     });
     runs.sort_unstable();
@@ -106,19 +110,30 @@ fn lost_runs(archive: &VaultArchive, site: &SiteId, at_site: &BTreeSet<OriginId>
     lost
 }
 
-pub(super) async fn run(keepers: &Keepers) {
-    let nodes = || match keepers.keeping().has_store() {
-        true => Vec::new(),
-        false => keepers.log.state().full_voters().filter(|node| *node != keepers.me).collect(),
-    };
-    let ask = |node| async move { keepers.relay.ask(node, OLDEST, &()).await.ok().map(Arc::new) };
-    // Without a first answer, the loss of a node would have no beginning.
-    let unheard = || Vec::from_iter(nodes().into_iter().filter(|node| keepers.oldest.last(*node).is_none()));
-    let ask_first = |node| keepers.oldest.learn(node, ask(node));
-    tokio::join!(
-        keepers.oldest.keep_learning(ASK_INTERVAL, nodes, ask),
-        keep_asking(TICK, unheard, ask_first)
-    );
+/// Returns the runs whose end a holder has lost before the hub had its footage, each with the time of the last entry that the
+/// holder still has. `short` has the seq at which each of its ledgers ends that is longer at the hub.
+fn cut_runs(
+    archive: &VaultArchive,
+    holder: Holder,
+    short: &BTreeMap<LedgerId, Seq>,
+) -> BTreeMap<OriginId, UnixMicros> {
+    let mut cuts = BTreeMap::new();
+    let mut with_loss = BTreeSet::new();
+    for (ledger, next) in short {
+        let Some(record) = archive.ledger(ledger).filter(|record| holder.has_recorded(ledger, record)) else {
+            continue;
+        };
+        let last = next.0.checked_sub(1).and_then(|seq| archive.entry(ledger, Seq(seq)).ok()?);
+        let written = last.map_or(record.opened(), |entry| entry.at());
+        let cut = cuts.entry(ledger.origin).or_insert(written);
+        *cut = written.max(*cut);
+        let settled = record.present().union(&record.gone()).union(&record.elsewhere());
+        if !settled.contains_all(next.0..record.next) {
+            with_loss.insert(ledger.origin);
+        }
+    }
+    cuts.retain(|run, _| with_loss.contains(run));
+    cuts
 }
 
 /// A report stays until the next one, so it also reaches a log that has had no majority.
@@ -129,24 +144,36 @@ pub(super) async fn enter_reports(keepers: &Keepers, worker: &Worker) {
             let command = LossCommand::Disk { site, keeper: keepers.me, report };
             if !keepers.propose(ControlCommand::Losses(command)).await {
                 worker.postpone(NOT_COMMITTED);
-                break;
             }
         }
     }
 }
 
 impl Keepers {
-    /// Call it once the site has sent all its entries, which say what it has deleted.
-    pub fn note_disk(&self, site: &SiteId, disk: &DiskContents) {
+    /// Call it once the holder has sent all its entries, which say what it has deleted. `short` has the ledgers of which it has
+    /// offered fewer entries than the hub has, each with the seq at which it ends there.
+    pub fn note_disk(
+        &self,
+        site: &SiteId,
+        holder: Holder,
+        disk: &DiskContents,
+        short: &BTreeMap<LedgerId, Seq>,
+    ) {
         let state = self.log.state();
+        let archive = self.vault.archive();
+        // Only the site sends again what a node had.
+        let removed = state.nodes().iter().filter(|(_, node)| node.removed && holder == Holder::Site);
         let report = DiskReport {
-            lost_runs: lost_runs(self.vault.archive(), site, &disk.runs),
+            lost_runs: lost_runs(archive, site, holder, &disk.runs),
+            cut_runs: cut_runs(archive, holder, short),
             complete_since: disk.complete_since,
-            removed_nodes: state.nodes().iter().filter(|(_, node)| node.removed).map(|(id, _)| *id).collect(),
+            removed_nodes: removed.map(|(id, _)| *id).collect(),
             forgotten: None,
         };
-        self.disk_reports.lock().insert(site.clone(), report);
-        self.site_disks.lock().insert(site.clone(), Arc::new(disk.clone()));
+        self.disk_reports.lock().insert((site.clone(), holder), report);
+        if holder == Holder::Site {
+            self.site_disks.lock().insert(site.clone(), Arc::new(disk.clone()));
+        }
     }
 
     /// What the site had when it last connected to this node. `None` if it hasn't since this node started.
@@ -159,13 +186,22 @@ impl Keepers {
         let (state, mut news) = (self.log.state(), Vec::new());
         // A store has all that was acknowledged.
         let has_forgotten = state.store().is_none() && self.log.started_from_snapshot();
-        self.disk_reports.lock().retain(|name, report| {
+        self.disk_reports.lock().retain(|(name, holder), report| {
             // A new site may have no keeper yet.
             let Some(site) = state.site(name).filter(|site| site.vault.is_some()) else { return true };
             if site.vault != Some(self.me) {
                 return false;
             }
-            if has_forgotten && let Some(time) = self.unheard_at_start.get(name) {
+            // A report speaks only for its holder's runs.
+            let is_of_other = |run: &OriginId| Holder::of(*run) != *holder;
+            report.lost_runs.retain(|run| !is_of_other(run));
+            report.lost_runs.extend(site.losses.runs.iter().filter(|run| is_of_other(run)));
+            report.cut_runs.retain(|run, _| !is_of_other(run));
+            report.cut_runs.extend(site.losses.cut_runs.iter().filter(|(run, _)| is_of_other(run)));
+            if has_forgotten
+                && *holder == Holder::Site
+                && let Some(time) = self.unheard_at_start.get(name)
+            {
                 let until = time.until.min(report.complete_since);
                 report.forgotten = (time.from < until).then_some(ForgottenTime { until, ..*time });
             }
@@ -174,7 +210,7 @@ impl Keepers {
             };
             if site.losses.after(report) != site.losses {
                 news.push((name.clone(), report.clone()));
-            } else if site.losses.nodes.iter().any(is_later) {
+            } else if *holder == Holder::Site && site.losses.nodes.iter().any(is_later) {
                 // Only a new session tells what the site has now.
                 let _ = self.outdated_sessions.send(name.clone()); // it may have no session
                 return false;

@@ -13,18 +13,22 @@
 //! | `tails` | the other nodes | forgets or salvages the segments that were unfinished when a site moved |
 //! | `silent` | the keeper | salvages the unfinished segments of a recorder that is gone |
 //! | `drain` | any node | the progress of emptying a node |
-//! | `lost` | every node | notes in the log what is lost with a node, or with a site's disk |
+//! | `oldest` | every node | how far back each node's archive goes |
+//! | `lost` | every node | notes in the log what is lost with a node, or with the disk of a site or its partner |
+//! | `former_vault` | every node | without an object store: what its own vault has, for when that is lost |
 //! | [`loss`] | any node | what is lost with a node (pure) |
 //!
 //! It must not know how footage is forwarded.
 
 mod drain;
+mod former_vault;
 mod held;
 mod inventory;
 mod last_words;
 pub mod loss;
 mod lost;
 mod moves;
+mod oldest;
 mod periods;
 mod pull;
 mod silent;
@@ -33,6 +37,7 @@ mod tails;
 mod unstored;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,7 +60,8 @@ use wire::session::disk_contents::DiskContents;
 
 use crate::cases::Cases;
 use crate::storage::{Keeping, Storage};
-pub use lost::{losses_of, streams_with_losses};
+pub use lost::{Holder, losses_of, streams_with_losses};
+pub use oldest::Oldest;
 
 /// For questions that hold up a site or other questions.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -89,9 +95,13 @@ pub struct Keepers {
     checking_disks: Arc<Mutex<()>>,
     unstored: Facts<Arc<unstored::Unstored>>,
     beginnings: Arc<Mutex<unstored::Beginnings>>,
-    oldest: Facts<Arc<lost::Oldest>>,
-    /// For the sites kept here: what their last sessions have found.
-    disk_reports: Arc<Mutex<BTreeMap<SiteId, DiskReport>>>,
+    oldest: Facts<Arc<Oldest>>,
+    first_segments: Arc<Mutex<oldest::FirstSegments>>,
+    /// The file in which this node writes down what its vault has.
+    vault_record: PathBuf,
+    former_vault: Option<Arc<former_vault::FormerVault>>,
+    /// For the sites kept here: what the last sessions of each and of its partner have found.
+    disk_reports: Arc<Mutex<BTreeMap<(SiteId, Holder), DiskReport>>>,
     /// What sites had on their disks when they last connected to this node.
     site_disks: Arc<Mutex<BTreeMap<SiteId, Arc<DiskContents>>>>,
     last_words: Arc<Mutex<last_words::LastWords>>,
@@ -110,7 +120,8 @@ impl Keepers {
         cases: &Cases,
         is_connected: Arc<IsConnected>,
     ) -> Self {
-        let NodeContext { log, relay, vault, workers, .. } = node;
+        let NodeContext { config, log, relay, vault, workers, .. } = node;
+        let vault_record = former_vault::file_in(&config.now().control.dir);
         let keepers = Self {
             me: relay.me(),
             log: log.clone(),
@@ -127,6 +138,9 @@ impl Keepers {
             unstored: Facts::default(),
             beginnings: Arc::default(),
             oldest: Facts::default(),
+            first_segments: Arc::default(),
+            former_vault: former_vault::FormerVault::load(&vault_record, vault.archive()).map(Arc::new),
+            vault_record,
             disk_reports: Arc::default(),
             site_disks: Arc::default(),
             last_words: Arc::new(Mutex::new(last_words::LastWords::load(vault.archive()))),
@@ -147,7 +161,7 @@ impl Keepers {
         relay.answer_blocking(moves::FITNESS, &keepers, moves::fitness);
         relay.answer_blocking(moves::READ_SITES, storage, |storage, ()| Ok(storage.read_sites()));
         relay.answer_blocking(unstored::UNSTORED, &keepers, unstored::survey);
-        relay.answer_blocking(lost::OLDEST, &keepers, lost::oldest);
+        relay.answer_blocking(oldest::OLDEST, &keepers, oldest::own);
         relay.answer_blocking(pull::SEGMENT, vault.archive(), |archive, piece| {
             pull::read(archive, piece).map_err(|error| error.to_string())
         });
@@ -167,12 +181,18 @@ impl Keepers {
             Box::pin(silent::run(all, worker))
         });
         workers.keep_running("oldest footage of other nodes", keepers.clone(), |all, _| {
-            Box::pin(lost::run(all))
+            Box::pin(oldest::run(all))
         });
         workers
             .keep_running("held footage at other nodes", keepers.clone(), |all, _| Box::pin(held::run(all)));
         workers.keep_running("lost disks of sites", keepers.clone(), |all, worker| {
-            Box::pin(lost::enter_reports(all, worker))
+            Box::pin(async move {
+                former_vault::enter_loss(all, worker).await;
+                lost::enter_reports(all, worker).await;
+            })
+        });
+        workers.keep_running("record of the vault", keepers.clone(), |all, worker| {
+            Box::pin(former_vault::keep_record(all, worker))
         });
         workers
             .keep_running("moves of sites", keepers.clone(), |all, worker| Box::pin(all.move_sites(worker)));

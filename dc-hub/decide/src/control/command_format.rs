@@ -5,12 +5,16 @@ use access::{AccountCommand, ApprovalCommand};
 use super::command::ControlCommand;
 use super::fleet::FleetCommand;
 use super::format::LogFormat;
+use super::losses::LossCommand;
 
 impl ControlCommand {
     /// The format that the log must have before this command. Whatever a later format adds gets an arm here.
     pub fn format(&self) -> LogFormat {
         match self {
             Self::RaiseFormat { format } => LogFormat::BASELINE.max(*format),
+            Self::Losses(LossCommand::Disk { report, .. }) if !report.cut_runs.is_empty() => {
+                LogFormat::CUT_RUNS
+            }
             _ => LogFormat::BASELINE,
         }
     }

@@ -19,8 +19,10 @@ impl LogFormat {
     pub const FIRST: Self = Self(1);
     /// Every member reads this format, and a leader raises its log to it before any other command.
     pub const BASELINE: Self = Self(11);
+    /// A site's losses name the runs that a snapshot has cut short.
+    pub const CUT_RUNS: Self = Self(12);
     /// The newest that this program reads.
-    pub const NEWEST: Self = Self::BASELINE;
+    pub const NEWEST: Self = Self::CUT_RUNS;
 
     // Entries are replayed by the rules of the format that the log had then. These formats have changed a rule.
 

@@ -17,15 +17,18 @@ const FORGOTTEN_MAX: usize = 100;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteLosses {
-    /// Runs whose footage the hub lacks in part, and the site wholly, by its last report.
+    /// Runs whose footage the hub lacks in part, and the site or its partner wholly, by their last reports.
     pub runs: BTreeSet<OriginId>,
+    /// Runs of which that machine has nothing after a certain time, because its disk went back to a snapshot.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub cut_runs: BTreeMap<OriginId, UnixMicros>,
     /// By removed node.
     pub nodes: BTreeMap<NodeId, NodeLoss>,
     /// The oldest first.
     pub forgotten: Vec<ForgottenTime>,
 }
 
-/// A time whose footage a keeper has lost as it was put back to a snapshot, and which the site can't send again.
+/// A time whose footage a keeper has lost with its vault or as it was put back to a snapshot, and which the site can't send again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgottenTime {
     pub from: UnixMicros,
@@ -45,6 +48,9 @@ pub struct NodeLoss {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskReport {
     pub lost_runs: BTreeSet<OriginId>,
+    /// See [`SiteLosses::cut_runs`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub cut_runs: BTreeMap<OriginId, UnixMicros>,
     /// The site has all that it has recorded since then.
     pub complete_since: UnixMicros,
     /// The nodes that had been removed by then. The site is asked again for what they had.
@@ -68,7 +74,29 @@ pub enum LossCommand {
 
 impl SiteLosses {
     pub fn is_empty(&self) -> bool {
-        self.runs.is_empty() && self.nodes.is_empty() && self.forgotten.is_empty()
+        self.runs.is_empty() && self.cut_runs.is_empty() && !self.has_periods()
+    }
+
+    /// Returns whether the hub has lost footage of the site together with its entries.
+    pub fn has_periods(&self) -> bool {
+        !self.nodes.is_empty() || !self.forgotten.is_empty()
+    }
+
+    /// Returns a report that notes a forgotten time and changes nothing else, or `None` if that time is noted.
+    pub fn report_forgotten(&self, mut time: ForgottenTime) -> Option<DiskReport> {
+        // Of two times that begin together, only the first counts.
+        while let Some(known) =
+            self.forgotten.iter().find(|known| known.from == time.from && known.from < known.until)
+        {
+            time.from = known.until;
+        }
+        (time.from < time.until).then(|| DiskReport {
+            lost_runs: self.runs.clone(),
+            cut_runs: self.cut_runs.clone(),
+            complete_since: time.until,
+            removed_nodes: BTreeSet::new(),
+            forgotten: Some(time),
+        })
     }
 
     /// A report replaces the lost runs, since an earlier disk may be back. It can only shorten the loss of a node.
@@ -89,6 +117,7 @@ impl SiteLosses {
         let mut forgotten =
             Vec::from_iter(self.forgotten.iter().copied().chain(report.forgotten.filter(is_new)));
         forgotten.drain(..forgotten.len().saturating_sub(FORGOTTEN_MAX));
-        Self { runs, nodes: self.nodes.iter().filter_map(narrowed).collect(), forgotten }
+        let cut_runs = report.cut_runs.iter().take(LOST_RUNS_MAX).map(|(run, cut)| (*run, *cut)).collect();
+        Self { runs, cut_runs, nodes: self.nodes.iter().filter_map(narrowed).collect(), forgotten }
     }
 }

@@ -51,7 +51,10 @@ impl HubNodes {
         }
         places.extend(self.places_unknown_to_the_log());
         places.extend(self.places_with_a_later_index(site, &places));
-        self.archives_at(site, places.into_iter()).with_losses(losses_of(&state, site))
+        let stretches = self.hub.keepers().map(|keepers| keepers.stretches(site)).unwrap_or_default();
+        self.archives_at(site, places.into_iter())
+            .with_losses(losses_of(&state, site))
+            .with_stretches(stretches)
     }
 
     pub(super) fn event_archives_of(&self, site: &SiteId) -> OtherArchives {

@@ -30,6 +30,9 @@ pub(super) async fn prepare(peer: &SiteConnection) -> anyhow::Result<BoxFuture<'
     }
     keepers.wait_for_salvage().await;
     keepers.ask_other_nodes(&peer.site).await;
+    if let Some(disk) = peer.disk.as_ref().filter(|_| peer.sender.host.is_none()) {
+        keepers.recall_expiry(&peer.site, disk).await;
+    }
     Ok(keepers.until_session_is_outdated(&peer.site).boxed())
 }
 

@@ -13,6 +13,7 @@ use archive::LedgerSender;
 use bytes::Bytes;
 use cluster::protocol::{footage_refusal, protocol_refusal};
 use parking_lot::Mutex;
+use wire::session::disk_contents::DiskContents;
 use wire::session::hub::Peer;
 use wire::transport::{CertificateSubject, explain, peer_subject};
 use wire::{OriginId, SiteId, UnixMicros, proto};
@@ -132,7 +133,8 @@ async fn session(
     let origin = OriginId::from_bytes(&hello.origin).context("its run")?;
     // A site's machine deletes what is acknowledged. A node keeps it until it is in the store.
     let kind = if matches!(holder, CertificateSubject::Hub(_)) { Peer::Node } else { Peer::Site };
-    let who = SessionSender { sender: by, origin, copies_of, kind, disk: None };
+    let disk = hello.disk.as_ref().and_then(DiskContents::from_proto);
+    let who = SessionSender { sender: by, origin, copies_of, kind, disk };
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let (peer, holder) = (served.peer.clone(), holder.clone());
     served.tasks.spawn(async move {

@@ -121,11 +121,6 @@ pub trait CameraInfoSource: Send + Sync {
         Vec::new()
     }
 
-    /// At the hub: sites that are out of service, so that nothing of them counts as missing.
-    fn revoked_sites(&self) -> BTreeSet<SiteId> {
-        BTreeSet::new()
-    }
-
     /// Whether and when the stream is sent to the hub.
     fn replicate(&self, _site: &SiteId, _stream: &StreamId) -> ReplicationMode {
         ReplicationMode::Live

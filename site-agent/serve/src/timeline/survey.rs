@@ -24,7 +24,7 @@ pub struct SurveyedSite<'a> {
     /// The object store's index isn't read yet.
     pub may_have_more_streams: bool,
     /// Blocks. Time on a node that doesn't answer is elsewhere, not an error.
-    pub overview: &'a dyn Fn(&StreamId) -> archive::Result<Overview>,
+    pub overview: &'a dyn Fn(&StreamId, TimeRange) -> archive::Result<Overview>,
 }
 
 impl FootageSurvey {
@@ -45,7 +45,6 @@ impl FootageSurvey {
     pub async fn examine<T: Send + 'static>(
         &self,
         sites: Vec<(SiteId, Vec<StreamId>)>,
-        range: TimeRange,
         examine: impl Fn(SurveyedSite<'_>) -> T + Send + Sync + 'static,
     ) -> Result<Vec<T>, ApiError> {
         let shared = self.0.clone();
@@ -53,7 +52,7 @@ impl FootageSurvey {
             let next = AtomicUsize::new(0);
             let one = |(site, streams): &(SiteId, Vec<StreamId>)| {
                 let footage = shared.site_footage(site);
-                let overview = |stream: &StreamId| shared.overview(&footage, (site, stream), range);
+                let overview = |stream: &StreamId, range| shared.overview(&footage, (site, stream), range);
                 let may_have_more_streams = shared.unread_store(site).is_some();
                 examine(SurveyedSite { site, streams, may_have_more_streams, overview: &overview })
             };

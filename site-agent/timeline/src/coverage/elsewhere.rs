@@ -2,7 +2,7 @@
 
 use wire::TimeRange;
 
-use super::{Span, SpanKind};
+use super::{GapCause, Span, SpanKind};
 
 /// A time of which an archive that can't be asked may have footage.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,9 +15,26 @@ pub struct UnseenPeriod {
 /// Replaces whatever the spans say of unseen times, unless they have footage or are in the future. Even a gap with an entry
 /// is replaced, since another recorder may have filled it. Where periods overlap, the first is named.
 pub fn mark_unseen(spans: Vec<Span>, unseen: &[UnseenPeriod]) -> Vec<Span> {
+    mark(spans, unseen, |what| matches!(what, SpanKind::Recorded { .. }))
+}
+
+/// Like [`mark_unseen`], but leaves every time that is known to have been recorded, wherever its footage is.
+pub(crate) fn mark_unknown(spans: Vec<Span>, unseen: &[UnseenPeriod]) -> Vec<Span> {
+    mark(spans, unseen, |what| {
+        matches!(
+            what,
+            SpanKind::Recorded { .. }
+                | SpanKind::Arriving { .. }
+                | SpanKind::AtSite { .. }
+                | SpanKind::Gap { cause: GapCause::Expired, .. }
+        )
+    })
+}
+
+fn mark(spans: Vec<Span>, unseen: &[UnseenPeriod], stays: fn(&SpanKind) -> bool) -> Vec<Span> {
     unseen.iter().fold(spans, |spans, period| {
         let mut marked: Vec<Span> = Vec::with_capacity(spans.len());
-        for span in spans.into_iter().flat_map(|span| split(span, period)) {
+        for span in spans.into_iter().flat_map(|span| split(span, period, stays)) {
             match marked.last_mut() {
                 Some(last) if last.what == span.what => last.end = span.end,
                 _ => marked.push(span),
@@ -28,10 +45,9 @@ pub fn mark_unseen(spans: Vec<Span>, unseen: &[UnseenPeriod]) -> Vec<Span> {
 }
 
 /// Splits a span into its parts before, within and after the period, and marks the part within as elsewhere.
-fn split(span: Span, period: &UnseenPeriod) -> Vec<Span> {
+fn split(span: Span, period: &UnseenPeriod, stays: fn(&SpanKind) -> bool) -> Vec<Span> {
     let TimeRange { start, end } = span.time().cut_to(period.time);
-    if start >= end
-        || matches!(span.what, SpanKind::Recorded { .. } | SpanKind::Elsewhere { .. } | SpanKind::Future)
+    if start >= end || stays(&span.what) || matches!(span.what, SpanKind::Elsewhere { .. } | SpanKind::Future)
     {
         return vec![span];
     }

@@ -11,6 +11,7 @@
 //! Guarantees: the spans of [`coverage_spans`] cover the range exactly and in order, and footage in this archive is
 //! always shown as recorded. Pure: no disks, networks or clocks.
 
+mod account;
 mod bursts;
 mod conflicts;
 mod deletions;
@@ -30,9 +31,11 @@ use serde::{Deserialize, Serialize};
 pub use wire::proto::GapCause;
 use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, SegmentNumber, Seq, UnixMicros};
 
+pub use account::{Counted, is_replaced_by};
 pub(crate) use bursts::with_bursts;
 pub use conflicts::{RecordingOverlap, conflicts};
 pub(crate) use deletions::DeletedEntries;
+pub(crate) use elsewhere::mark_unknown;
 pub use elsewhere::{UnseenPeriod, mark_unseen};
 pub use losses::{Losses, LostPeriod};
 pub use summary::{CoverageState, CoverageTotals, SummarySpan, summary, totals};
@@ -212,6 +215,9 @@ pub struct Tombstone {
     pub end: UnixMicros,
     #[serde(with = "encoding::cause")]
     pub cause: GapCause,
+    /// Whether the hub has deleted its copy, rather than the site.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_hub: bool,
 }
 
 /// One run of a recorder, as far as it concerns this stream.
@@ -287,6 +293,19 @@ pub struct StreamHistory {
     /// At the hub: the footage that is known to be lost although no entry says so.
     pub losses: Losses,
     pub now: UnixMicros,
+}
+
+impl StreamHistory {
+    /// Returns the times, in microseconds, whose footage the hub has kept until it expired.
+    pub(crate) fn expired_at_hub(&self) -> RangeSet {
+        let expired = self.gone.iter().filter(|gone| gone.by_hub && gone.cause == GapCause::Expired);
+        expired.map(|gone| micros(gone.start)..micros(gone.end)).collect()
+    }
+}
+
+/// Returns a time as a member of a [`RangeSet`]. No footage is from before 1970.
+pub(crate) fn micros(at: UnixMicros) -> u64 {
+    at.0.max(0).unsigned_abs()
 }
 
 /// Returns the name of a cause in the API, such as `camera_down`.

@@ -1,6 +1,7 @@
 //! Merges recordings: goes through all times at which something begins or ends, and selects the best
 //! recording between each two of them.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,11 +10,11 @@ use wire::{LedgerId, OriginKind, ReplicationMode, TimeRange, UnixMicros};
 
 use super::deletions::{DeletedEntries, deletions_of_pruned};
 use super::explain::{GapExplainer, add_card_details};
-use super::losses::{WITH_SITES_DISK, or_lost};
+use super::losses::{Finding, with_losses};
 use super::precedence::Precedence;
 use super::{
     ENTRY_DELAY_MAX, GapCause, GapEntry, PrunedFootage, RecordedSegment, RecordingCompleteness, Span,
-    SpanKind, StreamHistory, Tombstone, Viewpoint,
+    SpanKind, StreamHistory, Tombstone, Viewpoint, micros,
 };
 
 /// The kind of a candidate. The first one is preferred.
@@ -35,10 +36,10 @@ enum CandidateKind {
     Pruned,
     /// A gap's entry.
     Gap,
-    /// Footage that was recorded and lost, according to an entry about a range of time.
-    GoneSpan,
-    /// A recorder wasn't supposed to record, which is the weakest explanation.
+    /// A recorder wasn't supposed to record, which other recorders may explain better.
     Absence,
+    /// Footage that was recorded and lost, according to an entry about a range of time. That range may have had gaps.
+    GoneSpan,
 }
 
 /// A recording, or an explanation of a gap, that the timeline could show for a time.
@@ -81,18 +82,22 @@ pub fn coverage_spans(known: &StreamHistory, range: TimeRange) -> Vec<Span> {
     });
     candidates.sort_by(|a, b| (a.start, a.class, &a.ledger).cmp(&(b.start, b.class, &b.ledger)));
     let explainer = GapExplainer::new(known);
+    let expired_at_hub = known.expired_at_hub();
     let mut sweep = Sweep { candidates: &candidates, ..Sweep::default() };
     let mut spans: Vec<Span> = Vec::new();
     let points: Vec<_> = change_points(known, &candidates, range).into_iter().collect();
     for pair in points.windows(2) {
         let start = pair[0];
         let end = pair[1];
-        let what = match sweep.best(start) {
+        let best = sweep.best(start);
+        let what = match best {
             Some(Candidate { absence: Some(entry), .. }) => explainer.explain_absence(entry, start),
             Some(candidate) => candidate.what.clone(),
             None => explainer.explain(start),
         };
-        let what = or_lost(what, known, start);
+        let has_entry = best.is_some_and(|candidate| candidate.absence.is_none());
+        let has_expired_at_hub = expired_at_hub.contains(micros(start));
+        let what = with_losses(Finding { what, has_entry, has_expired_at_hub }, known, start);
         match spans.last_mut() {
             Some(last) if last.what == what => last.end = end,
             _ => spans.push(Span { start, end, what }),
@@ -116,6 +121,7 @@ fn change_points(
         .chain(known.runs_without.iter().copied())
         .chain(known.unrecorded.iter().map(|(since, ..)| *since))
         .chain(known.losses.periods.iter().flat_map(|lost| [lost.time.start, lost.time.end]))
+        .chain(known.losses.removed)
         .chain([known.now, known.now - ENTRY_DELAY_MAX])
         .filter(|point| range.contains(*point))
         .collect();
@@ -231,7 +237,9 @@ impl<'a> Sweep<'a> {
 /// Returns a candidate for everything in the history that a timeline could show.
 fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
     let deletions = [&known.gone, &known.gone_at_partner].map(|all| DeletedEntries::of(all));
-    let segments = known.recordings.iter().filter_map(|recording| {
+    let recordings = known.recordings.iter().flat_map(|recording| split_at_cut(known, recording));
+    let segments = recordings.filter_map(|recording| {
+        let recording = &*recording;
         let (class, what) = state_of(known, &deletions, recording)?;
         let start = recording.start;
         let end = visible_end(recording.start, recording.end);
@@ -301,6 +309,22 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
     let pruned = pruned
         .flat_map(|(pruned, found)| pruned_candidates(pruned, found.iter().map(|index| &known.gone[*index])));
     segments.chain(pruned).chain(tails).chain(gaps).chain(gone).collect()
+}
+
+/// Returns a recording, or its two parts if it is condensed and its recorder has lost the later one with a snapshot.
+fn split_at_cut<'a>(
+    known: &StreamHistory,
+    recording: &'a RecordedSegment,
+) -> impl Iterator<Item = Cow<'a, RecordedSegment>> + use<'a> {
+    let cut = known.losses.cut_runs.get(&recording.ledger.origin).copied();
+    let parts = match cut.filter(|cut| !recording.present && recording.start < *cut && *cut < recording.end) {
+        Some(cut) => [
+            Some(Cow::Owned(RecordedSegment { end: cut, ..recording.clone() })),
+            Some(Cow::Owned(RecordedSegment { start: cut, ..recording.clone() })),
+        ],
+        None => [Some(Cow::Borrowed(recording)), None],
+    };
+    parts.into_iter().flatten()
 }
 
 /// Returns the explanations for pruned footage. The times of its single segments are unknown, so each deletion explains as much
@@ -373,8 +397,9 @@ fn state_of(
     if let Some(cause) = causes.min_by_key(|cause| cause_rank(*cause)) {
         return Some((CandidateKind::Lost, deleted(cause, recording.acked)));
     }
+    let lacking = known.losses.why_lacking(ledger.origin, recording.by_site, recording.start);
     if kind == OriginKind::Partner && !recording.damaged {
-        if recording.gone || gone_at_partner.causes(recording).next().is_some() {
+        if recording.gone || lacking.is_some() || gone_at_partner.causes(recording).next().is_some() {
             return None;
         }
         let what = match at_site && recording.acked {
@@ -385,8 +410,11 @@ fn state_of(
         };
         return Some((CandidateKind::AtPartner, what));
     }
-    if known.losses.runs.contains(&ledger.origin) && !recording.damaged {
-        lost(GapCause::DiskLost, WITH_SITES_DISK)
+    if !at_site && recording.gone && recording.by_site && !recording.damaged {
+        // The entry about its deletion is at another node, or was in a vault that is lost.
+        lost(GapCause::Expired, "recorded, but no longer stored here")
+    } else if let Some(why) = lacking.filter(|_| !recording.damaged) {
+        lost(GapCause::DiskLost, why)
     } else if known.replicate.stays_at_site() && !at_site {
         Some((CandidateKind::Arriving, SpanKind::AtSite { ledger, seq, replicate: known.replicate }))
     } else if recording.away {
@@ -431,7 +459,14 @@ mod tests {
     fn deletions_that_all_claim_all_pruned_footage_take_bounded_room() {
         let (start, end) = (UnixMicros(0), UnixMicros(1_000_000));
         let pruned = PrunedFootage { ledger: ledger(1), seqs: 0..9, start, end, acked: true, by_site: true };
-        let gone = Tombstone { ledger: ledger(1), seqs: (0..9).into(), start, end, cause: GapCause::Expired };
+        let gone = Tombstone {
+            ledger: ledger(1),
+            seqs: (0..9).into(),
+            start,
+            end,
+            cause: GapCause::Expired,
+            by_hub: false,
+        };
         let known = StreamHistory { pruned: vec![pruned; 500], gone: vec![gone; 500], ..Default::default() };
         let all = candidates(&known);
         assert!(all.len() < 20_000, "{}", all.len());
@@ -471,7 +506,14 @@ mod tests {
                 clock_checked: true,
             });
             let (seqs, end) = ((seq..seq + 2).into(), UnixMicros(2 * COUNT));
-            known.gone.push(Tombstone { ledger: ledger(1), seqs, start, end, cause: GapCause::Corrupt });
+            known.gone.push(Tombstone {
+                ledger: ledger(1),
+                seqs,
+                start,
+                end,
+                cause: GapCause::Corrupt,
+                by_hub: false,
+            });
         }
         let (start, end) = (UnixMicros(0), UnixMicros(2 * COUNT));
         let what = deleted(GapCause::Corrupt, false);

@@ -89,6 +89,7 @@ fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
             start: at(120),
             end: at(130),
             cause: GapCause::Expired,
+            by_hub: false,
         }],
         runs: vec![run(1, 100, 130, false)],
         viewpoint: Viewpoint::Vault { late: None },
@@ -119,7 +120,7 @@ fn footage_on_a_missing_disk_of_the_site_has_not_expired_with_the_hubs_copy() {
     let (seqs, cause) = (RangeSet::from(0..1), GapCause::Expired);
     let mut known = StreamHistory {
         recordings: vec![away],
-        gone: vec![Tombstone { ledger: ledger(1), seqs, start: at(100), end: at(110), cause }],
+        gone: vec![Tombstone { ledger: ledger(1), seqs, start: at(100), end: at(110), cause, by_hub: false }],
         viewpoint: Viewpoint::Recorder,
         now: at(130),
         ..StreamHistory::default()
@@ -389,6 +390,7 @@ fn precedence_is_present_then_tail_then_arriving_then_gone() {
         start: at(0),
         end: at(10),
         cause: GapCause::Expired,
+        by_hub: false,
     };
     let known = StreamHistory {
         recordings: vec![absent(0, 0, 10), absent(1, 10, 20), recording(2, 0, 15, 18)],
@@ -482,6 +484,7 @@ fn known() -> impl Strategy<Value = StreamHistory> {
                     start: at(start),
                     end: at(start + length),
                     cause: GapCause::Expired,
+                    by_hub: false,
                 })
                 .collect(),
             runs: runs

@@ -28,6 +28,25 @@ pub struct OtherArchive {
     pub link: Box<dyn ArchiveLink>,
 }
 
+/// How far back an archive went when it last answered. It narrows what is unknown while that archive can't be asked.
+#[derive(Clone, Copy, Debug)]
+pub struct Stretch {
+    /// When the first run of the site began of which it has entries.
+    pub entries_since: UnixMicros,
+    /// The start of its oldest footage of the site.
+    pub footage_since: UnixMicros,
+}
+
+impl Stretch {
+    /// Returns the two periods of which the archive may know more than the others. Those have the entries of the site's
+    /// recorder for the time `told`, so in between it can only add footage.
+    pub(super) fn beyond(self, told: Option<TimeRange>) -> [TimeRange; 2] {
+        let told = told.unwrap_or(TimeRange::new(self.entries_since, self.entries_since));
+        let later = told.end.max(self.entries_since).min(self.footage_since);
+        [TimeRange::new(self.entries_since, told.start.min(later)), TimeRange::new(later, UnixMicros::MAX)]
+    }
+}
+
 /// Asks one archive about a site, for the time of one request. After a failure it doesn't ask again.
 pub(super) struct ArchiveClient {
     archive: OtherArchive,
@@ -97,5 +116,25 @@ impl ArchiveClient {
         };
         let earlier = UnseenPeriod { time: TimeRange::new(start, stalled.min(end)), detail };
         [earlier, later].into_iter().filter(|period| !period.time.is_empty()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_is_down_hides_only_its_footage_and_the_entries_that_the_others_lack() {
+        let moved_at_90 = Stretch { entries_since: UnixMicros(10), footage_since: UnixMicros(90) };
+        let unknown = |told: Option<(i64, i64)>| {
+            let periods = moved_at_90.beyond(told.map(|(start, end)| TimeRange::from_micros(start, end)));
+            Vec::from_iter(
+                periods.iter().filter(|time| !time.is_empty()).map(|time| (time.start.0, time.end.0)),
+            )
+        };
+        assert_eq!(unknown(Some((10, 95))), [(90, UnixMicros::MAX.0)]);
+        assert_eq!(unknown(Some((10, 60))), [(60, UnixMicros::MAX.0)]);
+        assert_eq!(unknown(Some((40, 95))), [(10, 40), (90, UnixMicros::MAX.0)]);
+        assert_eq!(unknown(None), [(10, UnixMicros::MAX.0)]);
     }
 }

@@ -31,7 +31,7 @@ use crate::coverage::{Losses, UnseenPeriod};
 use crate::runs::SiteRunIndex;
 use crate::{Detail, FactsQuery, Overview, StreamFacts, Timeline, TimelineContext, borders};
 use link::ArchiveClient;
-pub use link::{ArchiveLink, OtherArchive};
+pub use link::{ArchiveLink, OtherArchive, Stretch};
 use questions::{About, READ_BYTES_MAX, SEGMENTS_MAX};
 pub use questions::{EventQuery, answer};
 pub use typed_events::{FoundMarks, FoundPage, search_events};
@@ -48,6 +48,8 @@ struct Inner {
     archives: Vec<Arc<ArchiveClient>>,
     /// The footage that no archive has any more.
     losses: Losses,
+    /// How far back each archive went when it last answered, by the name of its node.
+    stretches: BTreeMap<String, Stretch>,
     /// The segments of the last answer, which were asked for in advance. Playlists and exports read them in order.
     read_ahead: Mutex<BTreeMap<(LedgerId, SegmentNumber), OtherSegment>>,
     /// The standbys' runs in all timelines that were calculated so far.
@@ -98,13 +100,30 @@ impl OtherArchives {
     #[must_use]
     pub fn with(self, site: &SiteId, archive: OtherArchive) -> Self {
         let archives = self.0.archives.iter().cloned().chain([ArchiveClient::new(archive, site)]).collect();
-        Self(Arc::new(Inner { archives, losses: self.0.losses.clone(), ..Inner::default() }))
+        Self(Arc::new(Inner { archives, ..self.settings() }))
     }
 
     /// Sets the losses that timelines and overviews show.
     #[must_use]
     pub fn with_losses(self, losses: Losses) -> Self {
-        Self(Arc::new(Inner { archives: self.0.archives.clone(), losses, ..Inner::default() }))
+        Self(Arc::new(Inner { losses, ..self.settings() }))
+    }
+
+    /// Sets how far back the archives of these nodes go.
+    #[must_use]
+    pub fn with_stretches(self, stretches: BTreeMap<String, Stretch>) -> Self {
+        Self(Arc::new(Inner { stretches, ..self.settings() }))
+    }
+
+    /// Returns a copy without what was read so far.
+    fn settings(&self) -> Inner {
+        let Inner { archives, losses, stretches, .. } = &*self.0;
+        Inner {
+            archives: archives.clone(),
+            losses: losses.clone(),
+            stretches: stretches.clone(),
+            ..Inner::default()
+        }
     }
 
     pub fn losses(&self) -> &Losses {
@@ -125,7 +144,8 @@ impl OtherArchives {
         self.0.standbys.lock().extend(&facts.standbys);
         let stalled_tails: Vec<_> =
             tails.into_iter().filter(|tail| tail.time.end < context.now - GROWING_WITHIN).collect();
-        Ok(Timeline::of(facts, &self.unseen(range), range, context).with_gaps_filled_by(&stalled_tails))
+        let unseen = self.unseen(range, facts.told_by_site());
+        Ok(Timeline::of(facts, &unseen, range, context).with_gaps_filled_by(&stalled_tails))
     }
 
     /// Calculates a stream's overview from this node's archive and all others. It asks them a second time if one of them knows of
@@ -143,7 +163,9 @@ impl OtherArchives {
         if !query.borders.is_empty() {
             (all, _) = self.facts(own, &query)?;
         }
-        Ok(Overview::of(StreamFacts::merge(all, Detail::Condensed), &self.unseen(range), range, context))
+        let facts = StreamFacts::merge(all, Detail::Condensed);
+        let unseen = self.unseen(range, facts.told_by_site());
+        Ok(Overview::of(facts, &unseen, range, context))
     }
 
     /// Returns whether a run is a standby's. It knows only the runs of the timelines that it has calculated so far.
@@ -171,9 +193,17 @@ impl OtherArchives {
         Ok((all, tails))
     }
 
-    /// Returns the parts of `range` of which an archive that has failed to answer may have footage.
-    fn unseen(&self, range: TimeRange) -> Vec<UnseenPeriod> {
-        self.0.archives.iter().flat_map(|archive| archive.unseen(range)).collect()
+    /// Returns the parts of `range` of which an archive that has failed to answer may know more than the others. Those have the
+    /// entries of the site's recorder for the time `told`.
+    fn unseen(&self, range: TimeRange, told: Option<TimeRange>) -> Vec<UnseenPeriod> {
+        let of_archive = |archive: &Arc<ArchiveClient>| match self.0.stretches.get(archive.node()) {
+            Some(stretch) => {
+                let parts = stretch.beyond(told).into_iter().filter_map(|time| time.intersect(range));
+                parts.flat_map(|part| archive.unseen(part)).collect()
+            }
+            None => archive.unseen(range),
+        };
+        self.0.archives.iter().flat_map(of_archive).collect()
     }
 
     /// Returns the first events that match `query` in this node's archive and all others.
@@ -198,7 +228,7 @@ impl OtherArchives {
         events.truncate(query.limit);
         Ok(FoundEvents {
             events,
-            elsewhere: self.unseen(query.range).into_iter().next().map(|period| period.detail),
+            elsewhere: self.unseen(query.range, None).into_iter().next().map(|period| period.detail),
         })
     }
 

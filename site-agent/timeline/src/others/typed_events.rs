@@ -109,7 +109,11 @@ fn ask_all<T: DeserializeOwned + Send>(
     }
     for (site, others) in sites {
         elsewhere.extend(
-            others.unseen(search.range()).into_iter().next().map(|period| (site.clone(), period.detail)),
+            others
+                .unseen(search.range(), None)
+                .into_iter()
+                .next()
+                .map(|period| (site.clone(), period.detail)),
         );
     }
     Ok((found, elsewhere))

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause, RecalledKind};
-use wire::{ReplicationMode, Seq, TimeRange};
+use wire::{ReplicationMode, Seq, TimeRange, UnixMicros};
 
 use super::*;
 use crate::coverage::{CoverageState, Viewpoint};

@@ -139,7 +139,7 @@ const RULES: &[Rule] = &[
     rule("/pairs", Unchanged),
     rule("/plan", Changed),
     rule("/problems", Changed).without(&["since_us"]),
-    rule("/report", Changed).with("{past}").without(&["storage_days"]),
+    rule("/report", Changed).with("{past}").without(&["storage_days", "oldest_us", "off_site_s"]),
     rule("/retention", Unchanged),
     rule("/review", Unchanged),
     rule("/encryption", Unchanged),

@@ -21,7 +21,7 @@ pub struct RecordingReport {
     pub range: Period,
     /// The worst first.
     pub sites: Vec<ReportedSite>,
-    /// Sites that weren't checked, because their machine is revoked.
+    /// Those of the sites whose machine is revoked now. Footage that only such a machine has counts as missing.
     #[schema(value_type = Vec<String>)]
     pub revoked: Vec<SiteId>,
     /// A node didn't answer, so only the last drill of each site and kind is sure to be listed.
@@ -44,23 +44,38 @@ pub struct ReportedSite {
     pub cameras: usize,
     /// From 0 to 1: `recorded_s` of the sum of it, `missing_s` and `unknown_s`. Null if that sum is 0.
     pub recorded_share: Option<f64>,
-    /// By the site or a standby, wherever the footage is now.
+    /// By the site or a standby, wherever the footage is now, and also if it has expired.
     pub recorded_s: f64,
+    /// Not recorded, or lost before its time.
     pub missing_s: f64,
     /// Neither recorded nor missing: the site hasn't told, or a node that is down keeps it.
     pub unknown_s: f64,
     /// The part of `missing_s` and `unknown_s` in which another stream of the camera was recorded, as by a standby on a thin line.
     #[serde(default)]
     pub recorded_instead_s: f64,
+    /// From 0 to 1: how much of the period counts, on average over `cameras`. The rest wasn't to be recorded, as outside a camera's
+    /// hours or before it existed, or is too recent. Null if there are no cameras.
+    #[serde(default)]
+    pub counted_share: Option<f64>,
+    /// The part of `recorded_s` whose footage is known to be at the hub, or to have been there until it expired.
+    #[serde(default)]
+    pub off_site_s: f64,
+    /// The start of the oldest footage that the hub or the site has now, whatever the period.
+    #[serde(default)]
+    #[schema(value_type = Option<i64>)]
+    pub oldest_us: Option<UnixMicros>,
+    /// The figures of each of `cameras`.
+    #[serde(default)]
+    pub by_camera: Vec<ReportedCamera>,
     /// All of `missing_s`, the largest part first.
     pub causes: Vec<CauseTotal>,
-    /// The 20 worst: those that go on first, then the longest.
+    /// The 20 worst, or 5,000 if one site is asked for: those that go on first, then the longest.
     pub gaps: Vec<ReportedGap>,
     pub gaps_more: usize,
-    /// The 20 worst times of `unknown_s`.
+    /// As many of the worst times of `unknown_s`.
     pub unknown: Vec<ReportedGap>,
     pub unknown_more: usize,
-    /// The first 20. Those of drills are left out.
+    /// As many of the first. Those of drills are left out.
     pub takeovers: Vec<ReportedTakeover>,
     pub takeovers_more: usize,
     /// The length of all takeovers by the clock, not summed over cameras.
@@ -69,6 +84,16 @@ pub struct ReportedSite {
     pub drills: Vec<ReportedDrill>,
     /// How long the site could record without the hub before footage is lost, as it said last.
     pub storage_days: Option<f64>,
+}
+
+/// One camera's part of the figures of its site.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ReportedCamera {
+    pub camera: String,
+    pub recorded_s: f64,
+    pub missing_s: f64,
+    pub unknown_s: f64,
+    pub off_site_s: f64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -93,7 +118,7 @@ pub struct ReportedGap {
     pub recorded_instead: Option<String>,
 }
 
-/// A time of which the hub has only a standby's footage.
+/// A time that only a standby has recorded.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReportedTakeover {
     #[serde(flatten)]
@@ -125,7 +150,7 @@ impl RecordingReport {
     /// Whether all is known to be recorded, and no drill failed.
     pub fn is_well(&self) -> bool {
         let is_well = |site: &ReportedSite| site.is_complete() && site.failed_drills() == 0;
-        self.sites.iter().all(is_well) && self.revoked.is_empty() && !self.drills_incomplete
+        self.sites.iter().all(is_well) && !self.drills_incomplete
     }
 }
 
@@ -142,6 +167,10 @@ impl ReportedSite {
             missing_s: 0.0,
             unknown_s: 0.0,
             recorded_instead_s: 0.0,
+            counted_share: None,
+            off_site_s: 0.0,
+            oldest_us: None,
+            by_camera: Vec::new(),
             causes: Vec::new(),
             gaps: Vec::new(),
             gaps_more: 0,
@@ -175,6 +204,20 @@ impl ReportedSite {
     /// Rounded down to hundredths, so that 100 means all. `None` if nothing is known to be recorded or missing.
     pub fn recorded_percent(&self) -> Option<f64> {
         let share = self.recorded_share.filter(|_| self.recorded_s + self.missing_s > 0.0)?;
-        Some((share * 10_000.0).floor() / 100.0)
+        Some(percent(share))
     }
+
+    /// How much of the recorded time is off site, rounded down to hundredths. `None` if nothing is recorded.
+    pub fn off_site_percent(&self) -> Option<f64> {
+        (self.recorded_s > 0.0).then(|| percent(self.off_site_s / self.recorded_s))
+    }
+
+    /// How much of the period counts, rounded down to hundredths.
+    pub fn counted_percent(&self) -> Option<f64> {
+        self.counted_share.map(percent)
+    }
+}
+
+fn percent(share: f64) -> f64 {
+    (share * 10_000.0).floor() / 100.0
 }

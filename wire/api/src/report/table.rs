@@ -7,7 +7,7 @@ use super::{RecordingReport, ReportedSite};
 use crate::spreadsheet::{self, Separator};
 
 /// Scripts rely on them: add only at the end.
-const COLUMNS: [&str; 17] = [
+const COLUMNS: [&str; 20] = [
     "site",
     "name",
     "from_utc",
@@ -25,24 +25,23 @@ const COLUMNS: [&str; 17] = [
     "drills_failed",
     "storage_days",
     "note",
+    "counted_percent",
+    "off_site_percent",
+    "oldest_utc",
 ];
 
 impl RecordingReport {
     /// One row for each site.
     pub fn to_csv(&self, separator: Separator) -> std::io::Result<Vec<u8>> {
-        let note = if self.drills_incomplete { "drills may be missing" } else { "" };
-        let checked = self.sites.iter().map(|site| self.row(site, note, separator));
-        let revoked = self.revoked.iter().map(|site| {
-            COLUMNS.map(|column| match column {
-                "site" => site.to_string(),
-                "note" => "revoked and not checked".to_owned(),
-                _ => String::new(),
-            })
-        });
-        spreadsheet::write([COLUMNS.map(str::to_owned)].into_iter().chain(checked).chain(revoked), separator)
+        let rows = self.sites.iter().map(|site| self.row(site, separator));
+        spreadsheet::write([COLUMNS.map(str::to_owned)].into_iter().chain(rows), separator)
     }
 
-    fn row(&self, site: &ReportedSite, note: &str, separator: Separator) -> [String; COLUMNS.len()] {
+    fn row(&self, site: &ReportedSite, separator: Separator) -> [String; COLUMNS.len()] {
+        let notes = [
+            self.revoked.contains(&site.site).then_some("revoked"),
+            self.drills_incomplete.then_some("drills may be missing"),
+        ];
         let if_known = |value: Option<f64>| value.map(|value| separator.number(value, 2)).unwrap_or_default();
         [
             site.site.to_string(),
@@ -62,7 +61,10 @@ impl RecordingReport {
             site.drills.len().to_string(),
             site.failed_drills().to_string(),
             if_known(site.storage_days),
-            note.to_owned(),
+            Vec::from_iter(notes.into_iter().flatten()).join("; "),
+            if_known(site.counted_percent()),
+            if_known(site.off_site_percent()),
+            site.oldest_us.map(time).unwrap_or_default(),
         ]
     }
 }

@@ -46,14 +46,20 @@ fn the_worst_site_comes_first_and_only_a_complete_one_has_100_percent() {
 #[test]
 fn the_csv_has_a_row_for_each_site_and_names_stay_text() {
     let causes = vec![CauseTotal { cause: "camera_down".to_owned(), missing_s: 60.0 }];
-    let shop = ReportedSite { name: Some("=1+1".to_owned()), causes, ..site("shop-1", [180.0, 60.0, 0.0]) };
-    let all = RecordingReport { revoked: vec![SiteId::new("shop-2").unwrap()], ..report(vec![shop]) };
+    let shop = ReportedSite {
+        name: Some("=1+1".to_owned()),
+        causes,
+        counted_share: Some(0.5),
+        off_site_s: 18.0,
+        oldest_us: Some(UnixMicros(60_000_000)),
+        ..site("shop-1", [180.0, 60.0, 0.0])
+    };
+    let all = RecordingReport { revoked: vec![SiteId::new("shop-1").unwrap()], ..report(vec![shop]) };
     let text = String::from_utf8(all.to_csv(Separator::Comma).unwrap()).unwrap();
     assert_eq!(
         Vec::from_iter(text.lines().skip(1)),
         [
-            "shop-1,'=1+1,1970-01-01 00:00:00,1970-01-01 00:00:00,0,75.00,180.0,60.0,0.0,0,camera down 1 min,0,0.0,0,0,,",
-            "shop-2,,,,,,,,,,,,,,,,revoked and not checked"
+            "shop-1,'=1+1,1970-01-01 00:00:00,1970-01-01 00:00:00,0,75.00,180.0,60.0,0.0,0,camera down 1 min,0,0.0,0,0,,revoked,50.00,10.00,1970-01-01 00:01:00"
         ]
     );
 }

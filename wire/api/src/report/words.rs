@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use wire::UnixMicros;
+
 use super::{RecordingReport, ReportedGap, ReportedSite};
 use crate::status::human::{self, count};
 
@@ -22,8 +24,6 @@ impl RecordingReport {
             part(|site| site.unknown_s > 0.0, "not fully known"),
             part(|site| site.recorded_share.is_none(), "without footage"),
             (failed > 0).then(|| format!("{} failed", count(failed, "drill"))),
-            (!self.revoked.is_empty())
-                .then(|| format!("{} not checked", count(self.revoked.len(), "revoked site"))),
         ];
         let troubles: Vec<_> = troubles.into_iter().flatten().collect();
         match (troubles.is_empty(), self.sites.is_empty()) {
@@ -37,7 +37,12 @@ impl RecordingReport {
     pub fn caveats(&self) -> Vec<String> {
         let revoked: Vec<_> = self.revoked.iter().map(ToString::to_string).collect();
         let caveats = [
-            (!revoked.is_empty()).then(|| format!("Revoked, and not checked: {}.", names(&revoked, "site"))),
+            (!revoked.is_empty()).then(|| {
+                format!(
+                    "Revoked, so what only its machine has counts as missing: {}.",
+                    names(&revoked, "site")
+                )
+            }),
             self.drills_incomplete.then(|| "Drills may be missing: a hub node doesn't answer.".to_owned()),
         ];
         caveats.into_iter().flatten().chain(crate::status::KeptLonger::sentences(&self.kept_longer)).collect()
@@ -58,7 +63,7 @@ impl ReportedSite {
         }
         let share =
             (self.recorded_s + self.recorded_instead_s) / (self.recorded_s + self.missing_s + self.unknown_s);
-        format!("{main} ({:.2}% in some stream)", (share * 10_000.0).floor() / 100.0)
+        format!("{main} ({:.2}% in some stream)", super::percent(share))
     }
 
     fn describe_main_share(&self) -> String {
@@ -68,6 +73,21 @@ impl ReportedSite {
             (None, true) => "not known".to_owned(),
             (None, false) => "no footage".to_owned(),
         }
+    }
+
+    /// `62.50%`, or empty if there are no cameras.
+    pub fn describe_counted(&self) -> String {
+        self.counted_percent().map(|percent| format!("{percent:.2}%")).unwrap_or_default()
+    }
+
+    /// `12.50%`, or empty if nothing is recorded.
+    pub fn describe_off_site(&self) -> String {
+        self.off_site_percent().map(|percent| format!("{percent:.2}%")).unwrap_or_default()
+    }
+
+    /// The age of its oldest footage, or empty if it has none.
+    pub fn describe_oldest(&self, now: UnixMicros) -> String {
+        self.oldest_us.map(|oldest| human::duration(now.since(oldest))).unwrap_or_default()
     }
 
     /// `camera down 7 min, not known 2 h`. Empty if there is neither.

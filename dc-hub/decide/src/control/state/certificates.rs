@@ -17,6 +17,11 @@ impl SiteRecord {
         !self.is_given_up() && self.revoked_until.is_none_or(|until| certificate > until)
     }
 
+    /// Returns whether the site's own recorder may still connect, so that the hub can count on its footage.
+    pub fn has_recorder(&self) -> bool {
+        !self.revoked && self.trusts(self.certificate)
+    }
+
     fn is_given_up(&self) -> bool {
         self.revoked && self.removed.is_none()
     }

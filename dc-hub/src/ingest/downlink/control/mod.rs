@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use archive::{ArchiveError, ArchiveEvent};
+use custody::keepers::Holder;
 use fleet::scrubs::{PendingScrubCalls, ScrubCall};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -60,6 +61,7 @@ pub(super) async fn run(
         completing: FuturesUnordered::new(),
         missing_entries: Some(BTreeMap::new()),
         lost: Vec::new(),
+        short: BTreeMap::new(),
         asked_again: BTreeMap::new(),
         offered: false,
         unanswered: PendingScrubCalls::default(),
@@ -138,6 +140,8 @@ struct ControlStreamTask {
     missing_entries: Option<BTreeMap<LedgerId, Seq>>,
     /// Ranges of offered ledgers that the sender has lost.
     lost: Vec<(LedgerId, RangeSet)>,
+    /// Offered ledgers of which the hub has more entries than the sender, and the seqs at which they end there.
+    short: BTreeMap<LedgerId, Seq>,
     /// Acknowledged segments that the site was asked to send again, because the object store fails.
     asked_again: BTreeMap<LedgerId, RangeSet>,
     /// Whether the offer is complete.
@@ -207,6 +211,9 @@ impl ControlStreamTask {
             if let Some(owed) = self.missing_entries.as_mut().filter(|_| claim == Claim::Send) {
                 owed.insert(ledger.clone(), Seq(state.next));
                 self.lost.push((ledger.clone(), RangeSet::from_proto(&state.gone)));
+            }
+            if state.ended && Seq(state.next) < self.peer.downlink.vault.ledger(ledger).0 {
+                self.short.insert(ledger.clone(), Seq(state.next));
             }
             claimed.push(ledger.clone());
         }
@@ -316,8 +323,11 @@ impl ControlStreamTask {
             self.peer.downlink.sites.set_compared(&self.peer.site);
         }
         vault.record_lost(lost).await.context("record what its host has lost")?;
-        if let Some((keepers, disk)) = self.peer.downlink.keepers.as_ref().zip(self.peer.disk.as_ref()) {
-            keepers.note_disk(&self.peer.site, disk);
+        if let Some((keepers, disk)) = self.peer.downlink.keepers.as_ref().zip(self.peer.disk.as_ref())
+            && !self.peer.is_host_without_pair()
+        {
+            let holder = if self.peer.sender.host.is_none() { Holder::Site } else { Holder::Partner };
+            keepers.note_disk(&self.peer.site, holder, disk, &std::mem::take(&mut self.short));
         }
         loop {
             match salvage_unfinished_segments(vault, &self.peer.sender, self.peer.origin).await {

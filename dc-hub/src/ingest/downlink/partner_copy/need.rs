@@ -171,6 +171,7 @@ mod tests {
             start: at(from),
             end: at(from + 10),
             cause,
+            by_hub: false,
         };
         let recordings = vec![
             RecordedSegment { gone: true, ..own(0, 10) },

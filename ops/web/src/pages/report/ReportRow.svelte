@@ -3,17 +3,18 @@
   import { cameraNames } from '../../lib/camera-names.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
-  import { DAY, SECOND, formatLength, formatRecent } from '../../lib/time';
+  import { DAY, SECOND, formatDate, formatInstant, formatLength } from '../../lib/time';
   import { session } from '../../lib/session.svelte';
   import { t } from '../../texts';
   import DrillResult from '../drills/DrillResult.svelte';
-  import { describeAnyStream, describeShare } from './summary';
+  import { describeAnyStream, describeShare, percent } from './summary';
 
-  let { site, endUs }: { site: Schemas['ReportedSite']; endUs: number } = $props();
+  let { site, from, to }: { site: Schemas['ReportedSite']; from: number; to: number } = $props();
 
   const shape = $derived(site.missing_s ? 'loses' : site.unknown_s || !site.recorded_s ? 'unknown' : 'plain');
   const gaps = $derived([...site.gaps, ...site.unknown]);
-  const time = (us: number) => formatRecent(us, endUs, fleet.zone(site.site));
+  const time = (us: number) => formatInstant(us, fleet.zone(site.site));
+  const alone = $derived(href('/report', { site: site.site, from, to }));
   const timeline = (at: number, camera?: string) => href('/timeline', { site: site.site, camera, at });
   const cause = (name?: string | null) =>
     name ? (t.timeline.causes[name] ?? name.replaceAll('_', ' ')) : t.report.notKnown;
@@ -27,6 +28,8 @@
   <td class="n" data-label={t.report.recorded}>
     <span class={['state', shape]}>{describeShare(site)}</span>
     {#if describeAnyStream(site)}<small>{describeAnyStream(site)}</small>{/if}
+    {#if site.counted_share}<small>{t.report.counted(percent(site.counted_share))}</small>{/if}
+    {#if site.recorded_s}<small>{t.report.offSite(percent((site.off_site_s ?? 0) / site.recorded_s))}</small>{/if}
   </td>
   <td data-label={t.report.gaps}>
     {#each site.causes as total (total.cause)}
@@ -50,7 +53,9 @@
             </small>
           </p>
         {/each}
-        {#if site.gaps_more + site.unknown_more}<p>{t.report.more(site.gaps_more + site.unknown_more)}</p>{/if}
+        {#if site.gaps_more + site.unknown_more}<p>
+            <a href={alone}>{t.report.more(site.gaps_more + site.unknown_more)}</a>
+          </p>{/if}
       </details>
     {:else}<span class="soft">{t.report.none}</span>{/if}
   </td>
@@ -61,7 +66,7 @@
         {formatLength(takeover.to_us - takeover.from_us)}
       </p>
     {:else}<span class="soft">{t.report.none}</span>{/each}
-    {#if site.takeovers_more}<p>{t.report.more(site.takeovers_more)}</p>{/if}
+    {#if site.takeovers_more}<p><a href={alone}>{t.report.more(site.takeovers_more)}</a></p>{/if}
   </td>
   <td data-label={t.report.drills} hidden={session.isShopkeeper}>
     {#each site.drills as drill (drill.id)}
@@ -70,5 +75,6 @@
   </td>
   <td class="n" data-label={t.report.storage}>
     {typeof site.storage_days === 'number' ? formatLength(site.storage_days * DAY) : t.report.notKnown}
+    {#if site.oldest_us}<small>{t.report.oldest(formatDate(site.oldest_us, fleet.zone(site.site)))}</small>{/if}
   </td>
 </tr>

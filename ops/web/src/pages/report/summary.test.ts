@@ -18,6 +18,6 @@ test('the headline says that all was recorded only if that is known', () => {
     'Not all is known of 1 of 3 sites.',
     'There is no footage of 1 of 3 sites.',
     '1 drill failed.',
-    'Revoked, and not checked: shop-4.',
+    'Revoked, so what only its machine has counts as missing: shop-4.',
   ]);
 });

@@ -4,7 +4,7 @@ import { report as texts } from './texts';
 type Figures = Pick<Schemas['ReportedSite'], 'recorded_share' | 'recorded_s' | 'missing_s' | 'unknown_s'>;
 
 /** Rounded down, so that 100% means all. */
-const percent = (share: number) => `${(Math.floor(share * 10_000) / 100).toFixed(2)}%`;
+export const percent = (share: number) => `${(Math.floor(share * 10_000) / 100).toFixed(2)}%`;
 
 export function describeShare({ recorded_share, recorded_s, missing_s, unknown_s }: Figures): string {
   if (!recorded_s && !missing_s) return unknown_s ? texts.notKnown : texts.noFootage;
@@ -31,7 +31,7 @@ export function findings(sites: (Figures & { drills: { ok?: boolean | null }[] }
     ...part((site) => site.unknown_s > 0, texts.notKnownAt),
     ...part((site) => !site.recorded_s && !site.missing_s && !site.unknown_s, texts.withoutFootage),
     ...(failed ? [texts.drillsFailed(failed)] : []),
-    ...(revoked.length ? [texts.revoked(revoked)] : []),
   ];
-  return troubles.length ? troubles : [sites.length ? texts.complete(sites.length) : texts.noSites];
+  const verdict = troubles.length ? troubles : [sites.length ? texts.complete(sites.length) : texts.noSites];
+  return [...verdict, ...(revoked.length ? [texts.revoked(revoked)] : [])];
 }

@@ -2,8 +2,13 @@ import { count, number } from '../../lib/count';
 
 export const report = {
   title: 'Daily report',
+  printedTitle: 'Holdfast recording report',
   period: 'Period',
-  periods: { 1: '24 hours', 7: '7 days', 30: '30 days' } as Record<number, string>,
+  from: 'From',
+  to: 'To',
+  allSites: 'All sites',
+  zone: (zone: string) => `The time zone is ${zone}.`,
+  periods: { 1: '24 hours', 7: '7 days', 30: '30 days', 365: 'A year' } as Record<number, string>,
   csv: 'Download CSV',
   noSites: 'There are no sites yet.',
   complete: (sites: number) => `Everything was recorded at ${count(sites, 'site')}.`,
@@ -12,7 +17,7 @@ export const report = {
   withoutFootage: (n: number, all: number) => `There is no footage of ${number(n)} of ${count(all, 'site')}.`,
   drillsFailed: (n: number) => `${count(n, 'drill')} failed.`,
   revoked: (sites: string[]) =>
-    `Revoked, and not checked: ${sites.length > 3 ? count(sites.length, 'site') : sites.join(', ')}.`,
+    `Revoked, so what only its machine has counts as missing: ${sites.length > 3 ? count(sites.length, 'site') : sites.join(', ')}.`,
   drillsIncomplete: 'Drills may be missing: a hub node does not answer.',
   keptLonger: (detail: string) => `Footage ${detail}`,
   summed: 'Lengths of gaps are summed over a site’s cameras.',
@@ -23,6 +28,9 @@ export const report = {
   drills: 'Drills',
   storage: 'Storage left',
   atLeast: (share: string) => `at least ${share}`,
+  counted: (share: string) => `${share} of the period counted`,
+  offSite: (share: string) => `${share} off site`,
+  oldest: (date: string) => `oldest footage ${date}`,
   inSomeStream: (share: string) => `${share} in some stream`,
   notKnown: 'Not known',
   noFootage: 'No footage',

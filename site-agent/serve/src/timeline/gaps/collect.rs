@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::footage::{FootageSource, Unscheduled};
 use archive::Result;
-use timeline::coverage::{CoverageState, GapCause, SummarySpan};
+use timeline::coverage::{Counted, GapCause, SummarySpan, is_replaced_by};
 use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::Row;
@@ -14,11 +14,8 @@ use crate::context::app::ApiState;
 use crate::http::error::{ApiError, ErrorKind};
 use crate::timeline::sources::source_here;
 
-/// Entries for segments and gaps are written within about a minute. If there is none after this time, the state is reported as
-/// unknown.
-const TOLD_WITHIN: Duration = Duration::from_secs(120);
-/// Fraction of a gap that another stream of the camera must cover to be reported as a replacement.
-const INSTEAD: f64 = 0.9;
+/// A gap at the end of a range goes on if the range ends within this time of now.
+const ONGOING_WITHIN: Duration = Duration::from_secs(120);
 
 /// Searches a range, which must not end after `now`, until `is_unwanted` returns true. Gaps shorter than `min` are only counted.
 pub(super) fn collect(
@@ -29,26 +26,19 @@ pub(super) fn collect(
     is_unwanted: &dyn Fn() -> bool,
 ) -> std::result::Result<Report, ApiError> {
     let mut report = Report { streams: streams.len(), ..Report::default() };
-    let is_now = now.since(range.end) < TOLD_WITHIN;
     for of_site in streams.chunk_by(|one, next| one.0 == next.0) {
         let footage = shared.site_footage(&of_site[0].0);
         for key in of_site {
             if is_unwanted() {
                 return Err(ApiError::new(ErrorKind::Busy, "the client has disconnected"));
             }
-            report.add(key, &shared.overview(&footage, (&key.0, &key.1), range)?.spans, range, (min, is_now));
+            report.add(key, &shared.overview(&footage, (&key.0, &key.1), range)?.account, range, (now, min));
         }
     }
     report.gaps.sort();
     report.unknown.sort();
-    find_instead(shared, &shared.known(), report.gaps.rows_mut())?;
+    find_instead(shared, &shared.known(), report.gaps.rows_mut(), now)?;
     Ok(report)
-}
-
-/// Whether footage is missing that should exist.
-fn is_missing(stretch: &SummarySpan) -> bool {
-    stretch.state == CoverageState::Gap
-        && !matches!(stretch.cause, Some(GapCause::NotScheduled | GapCause::Expired))
 }
 
 impl Report {
@@ -57,9 +47,11 @@ impl Report {
         (site, stream): &(SiteId, StreamId),
         stretches: &[SummarySpan],
         range: TimeRange,
-        (min, is_now): (Duration, bool),
+        (now, min): (UnixMicros, Duration),
     ) {
-        let unscheduled = |stretch: &&SummarySpan| stretch.cause == Some(GapCause::NotScheduled);
+        let is_now = now.since(range.end) < ONGOING_WITHIN;
+        let is_missing = |stretch: &SummarySpan| matches!(stretch.counted(now), Counted::Missing(_));
+        let unscheduled = |stretch: &&SummarySpan| stretch.counted(now) == Counted::NotDue;
         let never: Duration = stretches.iter().filter(unscheduled).map(SummarySpan::duration).sum();
         if let Some(last) = stretches.last().filter(|_| never == range.end.since(range.start)) {
             self.not_scheduled.push(Unscheduled {
@@ -69,12 +61,8 @@ impl Report {
                 detail: last.detail.clone(),
             });
         }
-        let ongoing = stretches.last().filter(|last| is_now && last.end == range.end).and_then(|_| {
-            let unreported = |stretch: &&SummarySpan| {
-                stretch.state == CoverageState::Pending && stretch.duration() < TOLD_WITHIN
-            };
-            stretches.iter().rev().find(|stretch| !unreported(stretch))
-        });
+        let ongoing =
+            stretches.iter().rfind(|stretch| stretch.counted(now) != Counted::TooRecent).filter(|_| is_now);
         let row = |stretch: &SummarySpan| Row {
             site: site.clone(),
             stream: stream.clone(),
@@ -104,9 +92,7 @@ impl Report {
                     } += stretch.duration();
                 } else if stretch.cause == Some(GapCause::Expired) {
                     self.totals.expired += stretch.duration();
-                } else if stretch.state == CoverageState::Elsewhere
-                    || (stretch.state == CoverageState::Pending && stretch.duration() >= TOLD_WITHIN)
-                {
+                } else if stretch.counted(now) == Counted::Unknown {
                     self.unknown.add(row(stretch));
                 }
             }
@@ -128,7 +114,12 @@ impl Totals {
 }
 
 /// Finds other streams of the camera that cover a gap: a standby may record a smaller stream than the site.
-fn find_instead(shared: &ApiState, known: &BTreeSet<(SiteId, StreamId)>, rows: &mut [Row]) -> Result<()> {
+fn find_instead(
+    shared: &ApiState,
+    known: &BTreeSet<(SiteId, StreamId)>,
+    rows: &mut [Row],
+    now: UnixMicros,
+) -> Result<()> {
     let (known, mut sites) = (Vec::from_iter(known), BTreeMap::new());
     for row in rows {
         let of_site = known[known.partition_point(|(site, _)| *site < row.site)..].iter();
@@ -137,10 +128,10 @@ fn find_instead(shared: &ApiState, known: &BTreeSet<(SiteId, StreamId)>, rows: &
             .filter(|(_, stream)| stream.camera() == row.stream.camera() && *stream != row.stream);
         for (site, stream) in others {
             let footage = sites.entry(site).or_insert_with(|| shared.site_footage(site));
-            let spans = shared.overview(footage, (site, stream), TimeRange::new(row.start, row.end))?.spans;
-            let recorded = spans.iter().filter(|span| span.state == CoverageState::Recorded);
+            let spans = shared.overview(footage, (site, stream), TimeRange::new(row.start, row.end))?.account;
+            let recorded = spans.iter().filter(|span| span.counted(now) == Counted::Recorded);
             let recorded: Duration = recorded.map(SummarySpan::duration).sum();
-            if recorded >= row.end.since(row.start).mul_f64(INSTEAD) {
+            if is_replaced_by(row.end.since(row.start), recorded) {
                 row.instead = Some(stream.clone());
                 break;
             }

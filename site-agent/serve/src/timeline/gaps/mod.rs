@@ -126,13 +126,10 @@ fn select(
     let unread = in_service.iter().filter(|site| !with_streams.contains(site)).filter_map(|site| {
         Some((site.clone(), format!("its cameras may be {}", shared.unread_store(site)?)))
     });
-    let mut not_searched: NotSearched = unread.collect();
-    let is_unread = !not_searched.is_empty();
-    let revoked = shared.served.cameras.revoked_sites().into_iter().filter(is_wanted);
-    not_searched.extend(revoked.map(|site| (site, "the site is revoked".to_owned())));
+    let not_searched: NotSearched = unread.collect();
     // A partner may have no cameras of its own.
     let is_without_cameras = camera.is_none() && has_no_cameras && !in_service.is_empty();
-    let is_explained = is_unread || (site.is_some() && (is_without_cameras || !not_searched.is_empty()));
+    let is_explained = !not_searched.is_empty() || (site.is_some() && is_without_cameras);
     if streams.is_empty() && site.or(camera).or(stream).is_some() && !is_explained {
         let names: Vec<_> = known.iter().map(|(site, stream)| format!("{site}/{stream}")).collect();
         let detail = format!("no camera matches; known: {}", names.join(", "));

@@ -87,6 +87,7 @@ fn the_sites_of_a_lost_keeper_move_all_or_none_and_only_once() {
 fn disk_report(keeper: u64, runs: &[u8], complete_since: i64, removed: &[u64]) -> ControlCommand {
     let report = DiskReport {
         lost_runs: runs.iter().map(|run| wire::OriginId([*run; 16])).collect(),
+        cut_runs: Default::default(),
         complete_since: UnixMicros(complete_since),
         removed_nodes: removed.iter().copied().map(NodeId).collect(),
         forgotten: None,
@@ -118,6 +119,21 @@ fn a_forgotten_time_stays_as_it_was_first_reported() {
     log.must(disk_report(1, &[], 60, &[]));
     let noted = &log.state.site(&site(1)).unwrap().losses.forgotten;
     assert_eq!(Vec::from_iter(noted.iter().map(|time| (time.from.0, time.until.0))), [(10, 20), (40, 50)]);
+}
+
+#[test]
+fn a_vault_that_is_lost_twice_is_noted_twice_and_leaves_the_lost_runs() {
+    let mut log = kept_by_first();
+    log.must(disk_report(1, &[7], 0, &[]));
+    let losses = |log: &Log| log.state.site(&site(1)).unwrap().losses.clone();
+    for until in [20, 50] {
+        let time = ForgottenTime { from: UnixMicros(10), until: UnixMicros(until) };
+        let report = losses(&log).report_forgotten(time).unwrap();
+        log.must(ControlCommand::Losses(LossCommand::Disk { site: site(1), keeper: NodeId(1), report }));
+        assert_eq!(losses(&log).report_forgotten(time), None);
+    }
+    let noted = Vec::from_iter(losses(&log).forgotten.iter().map(|time| (time.from.0, time.until.0)));
+    assert_eq!((noted, losses(&log).runs.len()), (vec![(10, 20), (20, 50)], 1));
 }
 
 #[test]
