@@ -12,11 +12,13 @@ use rand::seq::IndexedRandom;
 use serde_json::Value;
 use testbed::case_zip::without_verifier;
 use testbed::oracle;
+use wire::UnixMicros;
+use wire::time::rfc3339;
 
 use super::model::{Period, Rule, SECOND};
 use super::plan::{Fault, Machine, SITES};
 use super::play::{Player, now};
-use super::stage::{CAMERA, Lines};
+use super::stage::{CAMERA, FRAMES_PER_S, Lines};
 use crate::ask::{self, Reply, UNAVAILABLE, list};
 
 /// A fault is a problem at every node after this long.
@@ -90,11 +92,14 @@ impl<N: Lines> Player<N> {
             return;
         }
         self.note_refilled(node);
+        self.close_period(node, site);
         let mut answers = vec![self.status(node), self.coverage(node, site)];
         if self.has_levels {
             answers.extend([self.retention_in_force(node, site), self.alarms(node)]);
         }
-        answers.push(match self.chance.random_range(0..6) {
+        answers.push(match self.chance.random_range(0..8) {
+            6 => self.closed_period(node, site),
+            7 => self.recent_export(node, site),
             4 => self.holds(node),
             5 => self.own_copy(node, site),
             0 => self.events(node, site),
@@ -227,6 +232,52 @@ impl<N: Lines> Player<N> {
         }
     }
 
+    /// Exports the last seconds with the command, which must fail unless it has all that was recorded of them.
+    fn recent_export(&mut self, node: usize, site: usize) -> Answer {
+        // The command line takes milliseconds.
+        let to = (now() - self.chance.random_range(0..4 * SECOND)) / 1000 * 1000;
+        let period = Period { from: to - 4 * SECOND, to };
+        let [from, to] = [period.from, period.to].map(|time| rfc3339(UnixMicros(time)));
+        let file = self.stage.dir().join("recent.mp4");
+        let _ = std::fs::remove_file(&file); // there may be none
+        let name = &self.stage.sites[site].name;
+        let command = format!("export {name}/{CAMERA} --from {from} --to {to} -o {}", file.display());
+        if self.stage.hubs[node].holdfast(&command).is_err() {
+            return Answer::Unknown(command);
+        }
+        self.count("whole_exports");
+        match std::fs::read(&file)
+            .map_err(Into::into)
+            .and_then(|file| self.check_whole(site, period, file.into()))
+        {
+            Ok(()) => Answer::Right,
+            Err(error) => Answer::Wrong(Rule::PartialSuccess, format!("{command}: {error:#}")),
+        }
+    }
+
+    /// Fails unless every moment of the period is in the file, or in a gap that has no footage which the hub must keep.
+    fn check_whole(&self, site: usize, period: Period, file: Bytes) -> anyhow::Result<()> {
+        let report = verify_export(&file[..]);
+        ensure!(report.ok, "it doesn't verify: {:?}", report.problems);
+        let kept = self.sites[site].kept(now());
+        let mut covered = Period { from: report.from_us, to: report.to_us };
+        let gaps = Vec::from_iter(report.gaps.iter().map(|gap| serde_json::json!(gap)));
+        for gap in &gaps {
+            let time = period_of(gap);
+            let is_between_frames = time.to - time.from < 2 * SECOND / FRAMES_PER_S;
+            ensure!(gap["state"] == "gap" || is_between_frames, "it leaves out {gap}");
+            ensure!(
+                !kept.iter().any(|segment| time.contains(segment.middle())),
+                "footage is in its gap {gap}"
+            );
+            covered = Period { from: covered.from.min(time.from), to: covered.to.max(time.to) };
+        }
+        ensure!(covered.from <= period.from && period.to <= covered.to, "it covers only {covered:?}");
+        let is_explained = !gaps.is_empty() || !report.frames_lost.is_empty() || report.heads.len() > 1;
+        ensure!(is_explained || !self.skips_frames(site, &file)?, "frames are missing without a word");
+        Ok(())
+    }
+
     /// What the file says that it lacks for now. Fails if it lacks more, or has something else than the camera sent.
     fn lacks(&self, site: usize, period: Period, file: Bytes) -> anyhow::Result<Option<String>> {
         let report = verify_export(&file[..]);
@@ -241,11 +292,20 @@ impl<N: Lines> Player<N> {
             report.from_us,
             report.to_us
         );
+        ensure!(
+            !self.skips_frames(site, &file)? || !report.frames_lost.is_empty() || report.heads.len() > 1,
+            "frames are missing without a word"
+        );
+        Ok(None)
+    }
+
+    /// Returns whether the file lacks a frame between two that it has. Fails if it has one that the camera hasn't sent.
+    fn skips_frames(&self, site: usize, file: &Bytes) -> anyhow::Result<bool> {
         let log = self.stage.sites[self.stage.cameras_of(site)].camera_logs.join(format!("{CAMERA}.log"));
         let sent: HashMap<_, _> =
             oracle::video_hashes(&oracle::read_log(&log)?)?.into_iter().zip(0_usize..).collect();
         let mut numbers = Vec::new();
-        for fragment in read_export_fragments(&file)? {
+        for fragment in read_export_fragments(file)? {
             let fragment = fragment?;
             for sample in &fragment.video {
                 numbers.push(
@@ -255,12 +315,7 @@ impl<N: Lines> Player<N> {
                 );
             }
         }
-        let skips = numbers.windows(2).any(|pair| pair[1] > pair[0] + 1);
-        ensure!(
-            !skips || !report.frames_lost.is_empty() || report.heads.len() > 1,
-            "frames are missing without a word"
-        );
-        Ok(None)
+        Ok(numbers.windows(2).any(|pair| pair[1] > pair[0] + 1))
     }
 
     pub(super) fn events(&mut self, node: usize, site: usize) -> Answer {

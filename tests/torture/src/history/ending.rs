@@ -64,7 +64,15 @@ impl<N: Lines> Player<N> {
                 }) {
                     self.violate(Rule::FiguresDiffer, format!("{error:#}"));
                 }
-                if !self.sites[site].is_gone {
+                for closed in self.sites[site].closed.clone() {
+                    let compare = || self.compare_closed(node, site, closed);
+                    if let Err(error) =
+                        eventually("a closed period is as it was", FIGURES_AGREE_WITHIN, compare)
+                    {
+                        self.violate(Rule::PastChanged, format!("{error:#}"));
+                    }
+                }
+                if self.is_known_to_the_hub(site) {
                     let count = || self.count_reported_frames(node, site, range);
                     match eventually("what is reported has its frames", FIGURES_AGREE_WITHIN, count) {
                         Ok(()) => self.count("reports"),
@@ -78,6 +86,14 @@ impl<N: Lines> Player<N> {
             self.demand(|player| player.finished_roll_outs(node));
         }
         Ok(())
+    }
+
+    /// Whether the hub must know what has become of a site. It can't know of a theft unless it was told, and it may have lost all
+    /// that it knew of a site that is gone.
+    fn is_known_to_the_hub(&self, site: usize) -> bool {
+        let model = &self.sites[site];
+        let is_told = model.revoked.is_some() || self.stage.sites[site].is_running();
+        !model.is_gone || (is_told && self.disk_lost.is_none() && self.past.store_lost_at.is_none())
     }
 
     /// Retention is lengthened, so that the last checks have something that stands still.
@@ -170,8 +186,8 @@ impl<N: Lines> Player<N> {
 
     /// How much is missing, by the timeline, the list of gaps, the report and the command line.
     fn compare_figures(&self, node: usize, site: usize, range: Period) -> anyhow::Result<()> {
-        if self.sites[site].is_gone {
-            return Ok(()); // they leave it out, and say so
+        if !self.is_known_to_the_hub(site) {
+            return Ok(());
         }
         let (node, name) = (&self.stage.hubs[node], &self.stage.sites[site].name);
         // The command line writes milliseconds.

@@ -9,6 +9,7 @@ use testbed::oracle;
 use testbed::rig::Daemon;
 
 use super::answers::{MARGIN, period_of};
+use super::closed_periods::PARTNER;
 use super::model::{Period, SECOND, Time};
 use super::play::Player;
 use super::stage::{FRAMES_PER_S, Lines};
@@ -17,11 +18,10 @@ use crate::ask::{self, list};
 const FRAME: Time = SECOND / FRAMES_PER_S;
 /// The report may be wrong by this share, and by a frame at each end of a recording.
 const TOLERANCE: f64 = 0.01;
-/// The site that stands by for the first one, in a layout with a pair.
-const PARTNER: usize = 1;
 
 impl<N: Lines> Player<N> {
-    /// Exports all footage of a range from where the timeline says that it is, and compares its frames with the report.
+    /// Exports all footage of a range from where the timeline says that it is, and compares its frames with the report. What has
+    /// expired is left to the rule about closed periods.
     pub(super) fn count_reported_frames(
         &self,
         node: usize,
@@ -40,8 +40,7 @@ impl<N: Lines> Player<N> {
             let (period, is_at_partner) = (period_of(span), span["source"] == "partner");
             let holder = match span["state"].as_str() {
                 Some("recorded" | "tail") => node,
-                // A partner that is out of service can't tell the hub what it has deleted since.
-                Some("arriving" | "at_site") if is_at_partner && self.sites[PARTNER].is_gone => {
+                Some("gap") if span["cause"] == "expired" => {
                     found += period.to - period.from;
                     continue;
                 }

@@ -2,6 +2,7 @@
 
 mod access;
 mod answers;
+mod closed_periods;
 mod disks;
 mod domains;
 mod ending;

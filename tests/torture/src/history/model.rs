@@ -107,6 +107,10 @@ pub(super) enum Rule {
     /// The report calls more time recorded than there are frames for.
     FalselyRecorded,
     FiguresDiffer,
+    /// The report on a period that is over has changed, although no footage has arrived or is lost.
+    PastChanged,
+    /// An export has ended with status 0, and lacks frames that were recorded.
+    PartialSuccess,
     /// Another retention is in force than the commands have answered.
     NotAsAnswered,
     /// An alarm speaks of deletion, although no request could delete anything.
@@ -179,6 +183,13 @@ pub(super) struct Misdated {
     pub(super) boot: Option<Time>,
 }
 
+/// A period that is over, with what a node that knew all of it has reported.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ClosedPeriod {
+    pub(super) period: Period,
+    pub(super) recorded_s: f64,
+}
+
 #[derive(Default)]
 pub(super) struct SiteModel {
     /// From the start of each segment that the site knows as acknowledged to its end and its origin.
@@ -188,6 +199,8 @@ pub(super) struct SiteModel {
     /// What the site has lost by going back to a snapshot. It gets that back as long as the hub has it.
     pub(super) only_at_hub: Vec<Period>,
     pub(super) misdated: Vec<Misdated>,
+    /// In order. They are forgotten whenever the hub may lose entries.
+    pub(super) closed: Vec<ClosedPeriod>,
     /// Whatever begins earlier may be gone from the hub, even if it is held.
     may_be_lost_before: Time,
     /// The same since the store was lost or has gone back, except for the segments that begin at the times of `safe`.
@@ -231,8 +244,17 @@ impl SiteModel {
     /// The store has lost all but these segments.
     pub(super) fn lose_stored(&mut self, left: &[Period], now: Time) {
         self.forget_expiry();
+        self.closed.clear();
         self.safe = self.kept(now).iter().filter(|one| left.contains(one)).map(|one| one.from).collect();
         self.store_lost_at = now;
+    }
+
+    /// The site's disk is as it was at the time `taken`. It lacks what was recorded since, and may lack any earlier footage of
+    /// others, which it may have restored since.
+    pub(super) fn go_back(&mut self, taken: Time, now: Time) {
+        let of_others = self.acked.iter().filter(|(_, (_, origin))| !self.own_origins.contains(origin));
+        self.only_at_hub.extend(of_others.map(|(from, (to, _))| Period { from: *from, to: *to }));
+        self.only_at_hub.push(Period { from: taken - SLACK, to: now });
     }
 
     /// The site has had the time to send again what it has recorded and still has.
@@ -395,5 +417,17 @@ mod tests {
         assert!(retention.keeps(old, 999 * SECOND), "it was long by then");
         retention.go_back(102 * SECOND, 200 * SECOND);
         assert!(!retention.keeps(old, 200 * SECOND));
+    }
+
+    #[test]
+    fn a_site_that_goes_back_may_lack_an_earlier_standbys_footage_that_the_hub_no_longer_has() {
+        let at = |from: i64| Period { from: from * SECOND, to: (from + 2) * SECOND };
+        let mut site = SiteModel { own_origins: ["own".to_owned()].into(), ..SiteModel::default() };
+        [10, 50].into_iter().for_each(|from| site.note_acked(at(from), "own"));
+        site.note_acked(at(20), "standby");
+        site.go_back(40 * SECOND, 60 * SECOND);
+        assert_eq!(site.kept_at_site(60 * SECOND), [10, 20, 50].map(at));
+        site.at_hub.allow_deletion(60 * SECOND);
+        assert_eq!(site.kept_at_site(60 * SECOND), [at(10)]);
     }
 }

@@ -8,7 +8,7 @@ use anyhow::{Context, ensure};
 use holdfast_tests::scene::PATIENCE;
 use testbed::rig::{eventually, programs};
 
-use super::model::{Period, Rule, SECOND, SLACK, Time};
+use super::model::{Rule, SECOND, SLACK, Time};
 use super::plan::{Fault, Machine};
 use super::play::{Player, now};
 use super::stage::{LOCK, Lines, empty};
@@ -41,6 +41,7 @@ impl<N: Lines> Player<N> {
         }
         let is_stored = stage.layout.store && stage.faults.is_empty() && !is_refilling;
         for site in &mut self.sites {
+            site.closed.retain(|closed| is_stored && now - closed.period.to > COPIED_WITHIN);
             // What is posted at the hub is on one disk at first.
             site.events.retain(|_, at| is_stored && now - *at > COPIED_WITHIN);
             if !stage.layout.store {
@@ -113,7 +114,7 @@ impl<N: Lines> Player<N> {
                 let model = &mut self.sites[site];
                 let is_long = !model.at_site.is_short() || model.at_site.lengthening.is_some();
                 model.own_holds.clear();
-                model.only_at_hub.push(Period { from: taken - SLACK, to: now() });
+                model.go_back(taken, now());
                 model.at_site.go_back(taken, now());
                 model.at_site.lengthening = is_long.then(now);
             }
