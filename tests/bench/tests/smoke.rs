@@ -86,7 +86,9 @@ fn live_footage_of_simulated_sites_is_acknowledged_and_stored() {
 
 #[test]
 fn a_pruned_vault_is_measured_beside_a_young_one() {
-    let summary = summary("age --days 32 --keep-days 3 --cameras 1 --segment-s 1200 --rounds 1");
+    let summary =
+        summary("age --days 32 --keep-days 3 --cameras 1 --segment-s 1200 --rounds 1 --report-sites 2");
+    assert!(summary["report"]["ms"].as_f64() > Some(0.0), "{summary}");
     assert!(summary["old"]["pruned_entries"].as_u64() > Some(1500), "{summary}");
 }
 

@@ -123,7 +123,7 @@ fn rules(history: History, site: &SiteId, prunes: bool) -> DeletionRules {
     }
 }
 
-fn open(dir: &Path) -> anyhow::Result<Vault> {
+pub(super) fn open(dir: &Path) -> anyhow::Result<Vault> {
     eventually("the vault opens", CLOSED, || Ok(Vault::open(dir, JOURNAL_FILE_BYTES)?))
 }
 

@@ -1,4 +1,4 @@
-//! `holdfast-bench age`: a vault after one period of retention, beside one after three years.
+//! `holdfast-bench age`: a vault after one period of retention, beside one after three years, and the report on a year.
 //!
 //! Both are written through the real archive, with its retention and pruning, on a simulated clock. Then a real `dc-hub` starts
 //! on each in turn, with a warm page cache.
@@ -10,6 +10,7 @@ mod aging;
 mod camera;
 mod history;
 mod hub;
+mod year;
 
 use anyhow::{Context, ensure};
 use serde::Serialize;
@@ -18,9 +19,12 @@ use serde_json::json;
 use aging::AgedVault;
 use history::{HOUR_S, History};
 use hub::{Hub, HubFigures};
+use year::YearFigures;
 
 /// The old vault's figures, as multiples of the young one's.
 const RATIO_MAX: f64 = 1.5;
+/// The time of a report on a year.
+const REPORT_MS_MAX: f64 = 2000.0;
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Args {
@@ -39,6 +43,9 @@ pub(crate) struct Args {
     /// Starts of the hub on each vault; the median counts
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=100))]
     rounds: u64,
+    /// Sites in the report on a year; 0 leaves that out
+    #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(0..=5000))]
+    report_sites: u32,
     /// Build the vaults without pruning, for comparison
     #[arg(long)]
     unpruned: bool,
@@ -92,10 +99,11 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     }
     let young = Figures { vault: young, hub: HubFigures::median(&of_young) };
     let old = Figures { vault: old, hub: HubFigures::median(&of_old) };
-    Ok(conclude(&young, &old, args))
+    let report = (args.report_sites > 0).then(|| year::measure(&dir.path().join("year"), args.report_sites));
+    Ok(conclude(&young, &old, report.transpose()?.as_ref(), args))
 }
 
-fn conclude(young: &Figures, old: &Figures, args: &Args) -> bool {
+fn conclude(young: &Figures, old: &Figures, report: Option<&YearFigures>, args: &Args) -> bool {
     let (mut ratios, mut problems) = (serde_json::Map::new(), Vec::new());
     eprintln!("{:12} {:>5} days {:>5} days  ratio", "", args.keep_days, args.days);
     for ((name, young), (_, old)) in young.compared().into_iter().zip(old.compared()) {
@@ -106,11 +114,23 @@ fn conclude(young: &Figures, old: &Figures, args: &Args) -> bool {
             problems.push(format!("{name} grows to {ratio:.2} times as much; the limit is {RATIO_MAX}"));
         }
     }
+    if let Some(YearFigures { sites, ms, growth }) = report {
+        eprintln!(
+            "report on a year of {sites} sites: {ms:.0} ms, {growth:.2} times as much for each as among a quarter of them"
+        );
+        problems.extend(
+            (*ms > REPORT_MS_MAX)
+                .then(|| format!("the report takes {ms:.0} ms; the limit is {REPORT_MS_MAX}")),
+        );
+        problems.extend(
+            (*growth > RATIO_MAX).then(|| format!("the report grows {growth:.2} times as fast as the sites")),
+        );
+    }
     problems.iter().for_each(|problem| eprintln!("missed: {problem}"));
     if args.json {
         let result = json!({
             "ok": problems.is_empty(), "problems": problems, "cameras": args.cameras, "segment_s": args.segment_s,
-            "young": young, "old": old, "ratios": ratios,
+            "young": young, "old": old, "ratios": ratios, "report": report,
         });
         println!("{result}");
     }
