@@ -100,7 +100,8 @@ test('a guard of the tills asks, the officer approves, and the customer gets a m
   await review(page);
   const file = await download(page, /_masked.mp4/);
   const verify = (...more: string[]) => spawnSync(join(rig.programs, 'holdfast'), ['verify', file, ...more]).status;
-  expect([verify(), verify('--masked')]).toEqual([1, 0]);
+  const trust = ['--ca', rig.authority];
+  expect([verify(...trust), verify('--masked'), verify('--masked', ...trust)]).toEqual([1, 1, 0]);
 
   await open(page, 'officer', '/audit?site=shop-1&camera=till-1');
   await fill(page, { 'Saw footage of': new Date(fromMs + 4000).toISOString() });

@@ -116,7 +116,8 @@ test('at a node that keeps nothing: watch, drill, scrub and export; then it dies
   await page.goto(`${ADDRESSES}/exports/new?cameras=till-1&from=${settledUs + SECOND}&to=${settledUs + 5 * SECOND}`);
   await press(page, 'Export 1 camera');
   await expect(headline(page)).toHaveText(/^Ready/);
-  expect(rig.holdfast('verify', await download(page, /Download .*mp4/), '--json')).toContain('"ok":true');
+  const video = await download(page, /Download .*mp4/);
+  expect(rig.holdfast('verify', video, '--json', '--ca', rig.authority)).toContain('"verified":true');
 
   await open(page, 'Live');
   await expectLiveThrough(page, 'kill-hub');

@@ -76,6 +76,20 @@ class Trust {
     this.isGiven = this.namesAuthority || recorderKeys.length > 0;
   }
 
+  /** Naming a key vouches for it, since a machine that merely broke is revoked like a stolen one. */
+  refusesAsRevoked(signer) {
+    return signer.revoked && !this.recorderKeys.includes(signer.key);
+  }
+
+  /** Each reason why a valid signature doesn't count. */
+  doubts(signer, hasReceipt) {
+    const doubts = [];
+    if (signer.authority === null) doubts.push("foreign");
+    if (this.refusesAsRevoked(signer) && !hasReceipt) doubts.push("revoked");
+    if (this.recorderKeys.length > 0 && !this.recorderKeys.includes(signer.key)) doubts.push("other_key");
+    return doubts;
+  }
+
   /** The trusted roots, and all revocations. */
   async authorityFor(proof) {
     const read = proof.authority !== null && ifReadable(() => readAuthority(utf8(proof.authority)));

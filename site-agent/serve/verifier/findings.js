@@ -58,12 +58,12 @@ async function checkSigned({ proof, contents, trust }, pieces, report) {
   };
   try {
     const verified = [await verify(pieces), await verify(records)];
-    const signers = new SignerCheck(proof, await trust.authorityFor(proof), trust.recorderKeys);
+    const signers = new SignerCheck(proof, await trust.authorityFor(proof), trust);
     Object.assign(report, await signers.run(await check.document(contents.proof), ...verified));
     return [...checkAsRecorded(proof, ...verified), ...signers.findings];
   } catch (error) {
     if (!(error instanceof NoCryptography)) throw error;
-    Object.assign(report, { signatures_not_checked: error.message, authority_checked: false });
+    Object.assign(report, { signatures_not_checked: error.message, authority_checked: false, keys_checked: false });
     return checkAsRecorded(proof, pieces, records);
   }
 }

@@ -33,11 +33,12 @@ async function verifyMaskedCopy({ blob, end, trust }, report, onProgress) {
   ensure(hasher.hex() === statement.file_hash, "the masked copy was changed after it was made");
   const { masked, stream, from_us, to_us, frames, heads, gaps } = statement;
   Object.assign(report, { masked, stream, from_us, to_us, frames, heads, gaps, conflicts: [], format: null, segments: 0, fragments: 0 });
+  report.intact = true;
   try {
     await checkMaker(statement, await new SignatureCheck(statement).document(boxes[1].body), trust, report);
   } catch (error) {
     if (!(error instanceof NoCryptography)) throw error;
-    Object.assign(report, { signatures_not_checked: error.message, authority_checked: false });
+    Object.assign(report, { signatures_not_checked: error.message, authority_checked: false, keys_checked: false });
   }
 }
 
@@ -45,12 +46,11 @@ async function checkMaker(statement, maker, trust, report) {
   ensure(maker !== FORGED, "the signature of the masked copy doesn't match");
   const authority = await trust.authorityFor(statement);
   const signer = await authority.describe(maker);
-  const doubts = { foreign: signer.authority === null, revoked: signer.revoked, other_key: trust.recorderKeys.length > 0 };
-  for (const kind of Object.keys(doubts).filter((one) => doubts[one])) {
+  for (const kind of trust.doubts(signer, false)) {
     report.findings.push({ kind, from_us: statement.from_us, to_us: statement.to_us });
     if (failsCheck(kind, trust)) report.problems.push(FINDINGS[kind]);
   }
   report.exported = { ...statement.exported, signer };
   if (authority.untrusted.length > 0) report.untrusted_authorities = authority.untrusted;
-  if (!doubts.foreign) report.authorities = [signer.authority];
+  if (signer.authority !== null) report.authorities = [signer.authority];
 }

@@ -15,6 +15,7 @@ class ProofCheck extends EntryCheck {
     if (!contents.problem) check.#run(contents);
     report.findings = await findTimes({ proof, contents, trust }, report);
     if (report.problems.length > 0) return;
+    report.intact = !report.findings.some(({ kind }) => failsCheck(kind, new Trust()));
     const failing = report.findings.filter(({ kind }) => failsCheck(kind, trust));
     report.problems = failing.map(({ kind, from_us, to_us }) => `${utc(from_us)} to ${utc(to_us)} ${FINDINGS[kind]}`);
   }

@@ -10,10 +10,10 @@ class SignerCheck {
   /** The exporter is a trusted node. It takes nothing from a revoked one, so what it has of that came earlier. */
   #nodeVouches = false;
 
-  constructor(proof, authority, recorderKeys) {
+  constructor(proof, authority, trust) {
     this.proof = proof;
     this.authority = authority;
-    this.recorderKeys = recorderKeys;
+    this.trust = trust;
   }
 
   /** Returns the report's keys about signers. `pieces` and `records` have their `signer` and `receipt`. */
@@ -32,7 +32,7 @@ class SignerCheck {
     }
     const gap_signers = await this.#gapSigners(records);
     proof.gaps.forEach((gap, index) => {
-      if (exporter?.revoked && !gap_signers[index]) findings.push(["revoked", periodOf(gap)]);
+      if (exporter && this.trust.refusesAsRevoked(exporter) && !gap_signers[index]) findings.push(["revoked", periodOf(gap)]);
     });
     const signers = [exporter, ...gap_signers, ...footage.flatMap((part) => [part.signer, part.received?.by])];
     const authorities = [...new Set(signers.flatMap((signer) => signer?.authority ?? []))].sort();
@@ -55,11 +55,7 @@ class SignerCheck {
     const received = counts ? { by, first_us: receipt.at, last_us: receipt.at, late, early } : null;
     if (!placed.signer) return { signer: null, received, doubts: ["unsigned"] };
     const signer = await this.authority.describe(placed.signer);
-    const doubts = [];
-    if (signer.authority === null) doubts.push("foreign");
-    if (signer.revoked && !received) doubts.push("revoked");
-    if (this.recorderKeys.length > 0 && !this.recorderKeys.includes(signer.key)) doubts.push("other_key");
-    return { signer, received, doubts };
+    return { signer, received, doubts: this.trust.doubts(signer, received !== null) };
   }
 
   #footage({ period: [from_us, to_us], entry }, { signer, received }) {

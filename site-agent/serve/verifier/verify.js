@@ -15,8 +15,8 @@ const VIEWING_COPY = "this is a viewing copy, which is not evidence: check the o
 async function verifyExport(blob, trust = new Trust(), onProgress = () => {}) {
   const report = {
     ...{ gaps: [], proven: 0, frames: 0, clock_offset_us: null, frames_lost: [], findings: [], unproven: [], problems: [] },
-    ...{ authority_checked: trust.namesAuthority, authorities: [], exported: null, footage: [] },
-    ...{ recorders: [], chosen_recorder: null, seekable: false },
+    ...{ authority_checked: trust.namesAuthority, keys_checked: trust.recorderKeys.length > 0, authorities: [], exported: null },
+    ...{ footage: [], recorders: [], chosen_recorder: null, seekable: false, intact: false },
   };
   try {
     const { fragmented, index } = await unwrap(blob);
@@ -27,10 +27,11 @@ async function verifyExport(blob, trust = new Trust(), onProgress = () => {}) {
     else await verifyOriginal({ fragmented, index, trust }, report, onProgress);
   } catch (error) {
     report.problems.push(error.message);
+    report.intact = false;
   }
   report.gap_signers ??= report.gaps.map(() => null);
   report.problems_more = report.problems.splice(PROBLEMS_MAX).length;
-  return { ok: report.problems.length === 0, verdict: verdictOf(report, trust), ...report };
+  return { ok: report.problems.length === 0, verdict: verdictOf(report), ...report };
 }
 
 async function verifyOriginal({ fragmented, index, trust }, report, onProgress) {
@@ -40,9 +41,10 @@ async function verifyOriginal({ fragmented, index, trust }, report, onProgress) 
     onProgress(box.position / fragmented.size);
   });
   await verifyFragmented(file, report, trust);
+  report.intact ||= report.problems.length === 0;
   // After another problem, the export may not have been read to its end.
-  const problem = report.problems.length === 0 && (await indexCheck?.problem(index));
-  if (problem) report.problems.push(problem);
+  const problem = report.intact && (await indexCheck?.problem(index));
+  ensure(!problem, problem);
 }
 
 async function verifyFragmented(file, report, trust) {
@@ -56,10 +58,19 @@ async function verifyFragmented(file, report, trust) {
   else await ProofCheck.verify(header, file, report, trust);
 }
 
-function verdictOf(report, trust) {
+/**
+ * Whether a hub vouches for all of the footage, or the reader does by naming the recorders' keys. A site's certificate isn't
+ * enough, since it goes on signing after a theft, and can sign for any other site.
+ */
+function isConfirmed({ keys_checked, masked, exported, footage }) {
+  return keys_checked || (masked ? exported?.signer.kind === "node" : footage.every((part) => part.received));
+}
+
+function verdictOf(report) {
   if (report.problems.length > 0) return "failed";
   if (report.masked) return "masked";
   if (report.signatures_not_checked) return "unchecked";
   if (!report.exported || report.findings.some(({ kind }) => kind === "unsigned")) return "unsigned";
-  return trust.isGiven ? "verified" : "unchecked";
+  if (!report.authority_checked) return "unchecked";
+  return isConfirmed(report) ? "verified" : "unconfirmed";
 }

@@ -24,6 +24,9 @@ const LIMITS = [
   "The person and the case are stated by the machine that exported the file.",
 ];
 
+const NAME_THE_KEY =
+  "If the operator knows that the recorder was never stolen, enter its key in verify.html. Get it from the operator, not from this file.";
+
 /** With the offset from UTC, so that an hour that occurs twice is unambiguous. */
 function localTime(micros, minutes = -new Date(micros / 1000).getTimezoneOffset() || 0) {
   const offset = [Math.abs(minutes) / 60, Math.abs(minutes) % 60].map((part) => String(Math.floor(part)).padStart(2, "0"));
@@ -78,7 +81,7 @@ class Wording {
   }
 
   #outcome() {
-    const { verdict, format, exported, authority_checked, signatures_not_checked } = this.report;
+    const { verdict, format, exported, keys_checked, signatures_not_checked } = this.report;
     const intact = "Pictures, sound, times and order match the log in the file.";
     if (this.report.problems[0] === VIEWING_COPY) {
       return ["✕ A viewing copy, not evidence", "It was converted for watching, and proves nothing. Check the original beside it."];
@@ -92,16 +95,34 @@ class Wording {
         ...(hasOtherFaults ? ["The file has other faults too, which no typing mistake explains."] : []),
       ];
     }
-    if (verdict === "failed") return ["✕ Failed the check", "Don't rely on this file as it is. What is wrong is listed below."];
+    if (verdict === "failed") {
+      const mayHaveBroken = this.report.intact && this.report.findings.some(({ kind }) => kind === "revoked");
+      const advice = mayHaveBroken ? [`A machine is also revoked when it is replaced. ${NAME_THE_KEY}`] : [];
+      return ["✕ Failed the check", "Don't rely on this file as it is. What is wrong is listed below.", ...advice];
+    }
     if (verdict === "masked") {
-      const signed = authority_checked
-        ? "It is unchanged since a machine of the given installation made and signed it."
-        : `Its maker was not checked: ${signatures_not_checked ?? "that takes the installation's certificate or fingerprint"}.`;
-      return ["A masked copy, not the original", "Parts of its pictures are painted over, and it has no sound.", signed];
+      return ["A masked copy, not the original", "Parts of its pictures are painted over, and it has no sound.", this.#maker()];
     }
     if (verdict === "verified") {
-      const signer = authority_checked ? "a machine of the given installation" : "the given recorder's key";
-      return ["✓ Verified", `Pictures, sound, times and order are unchanged since ${signer} signed them.`];
+      const signed = keys_checked
+        ? "the given recorder's key signed them"
+        : "a machine of the given installation signed them, and its hub received them";
+      return ["✓ Verified", `Pictures, sound, times and order are unchanged since ${signed}.`];
+    }
+    if (verdict === "unconfirmed") {
+      return [
+        "Intact, not confirmed by a hub",
+        "Pictures, sound, times and order are unchanged since a present or former machine of the given installation signed them.",
+        "No hub confirms that it received some or all of it. That is normal while a site's line is down, but a stolen recorder or another site could also have signed it.",
+        `Ask for a new export once the site has reached its hub. ${NAME_THE_KEY}`,
+      ];
+    }
+    if (verdict === "unchecked" && keys_checked) {
+      return [
+        "Intact, authority not checked",
+        "Pictures, sound, times and order are unchanged since the given recorder's key signed them.",
+        "The names of the site, the hub and the exporter are not proven. Give the installation's certificate or fingerprint to check them.",
+      ];
     }
     if (verdict === "unchecked") {
       const why = signatures_not_checked
@@ -115,8 +136,18 @@ class Wording {
     return ["Intact, unsigned", format < PROOF_FORMAT ? older : intact, `${unsigned} ${cause}`];
   }
 
+  /** What is proven about the maker of a masked copy. */
+  #maker() {
+    const { authority_checked, signatures_not_checked } = this.report;
+    if (!authority_checked) {
+      return `Its maker was not checked: ${signatures_not_checked ?? "that takes the installation's certificate or fingerprint"}.`;
+    }
+    if (isConfirmed(this.report)) return "It is unchanged since a machine of the given installation made and signed it.";
+    return `It is unchanged since a site's machine made and signed it, but no hub vouches for that machine. ${NAME_THE_KEY}`;
+  }
+
   #caveats() {
-    const { findings, footage, gaps, verdict, authority_checked } = this.report;
+    const { findings, footage, gaps, verdict, keys_checked } = this.report;
     const has = (wanted) => findings.some(({ kind }) => kind === wanted);
     const clockWas = (wanted) => (this.report.clock ?? []).some(({ state }) => state === wanted);
     return [
@@ -127,15 +158,15 @@ class Wording {
       [has("revoked"), "A revoked key signed a part."],
       [has("foreign"), "A part is signed under another authority."],
       [footage.some((part) => part.role === "other_site"), "Another site signed a part."],
-      [footage.some((part) => !part.received), "Some or all of it is not confirmed by a hub."],
+      [verdict !== "unconfirmed" && footage.some((part) => !part.received), "Some or all of it is not confirmed by a hub."],
+      [
+        keys_checked && footage.some((part) => !part.received && part.signer?.revoked),
+        "A REVOKED key signed a part, which counts only because you named that key. Don't rely on it if the machine was stolen.",
+      ],
       [footage.some((part) => part.received?.late), "Some or all of it reached the hub late."],
       [footage.some((part) => part.received?.early), "Some or all of it is dated after it reached the hub."],
       [has("left_out"), "Recorded footage is left out."],
       [has("repeated"), "Some footage is in the file twice."],
-      [
-        verdict === "verified" && !authority_checked,
-        "Without the installation's certificate, the hub and the exporter are not checked.",
-      ],
     ].flatMap(([applies, caveat]) => (applies ? [caveat] : []));
   }
 

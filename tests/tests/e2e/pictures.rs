@@ -77,7 +77,8 @@ fn exports(scene: &mut Scene, (from, to): (UnixMicros, UnixMicros)) -> anyhow::R
     let file = scene.file("export.mp4");
     std::io::copy(&mut hub.download(&format!("{path}/files/{name}"))?.1, &mut std::fs::File::create(&file)?)?;
     let verified = std::process::Command::new(testbed::rig::programs::sibling_binary("holdfast")?)
-        .arg("verify")
+        .args(["verify", "--ca"])
+        .arg(scene.rig.authority())
         .arg(&file)
         .output()?;
     ensure!(verified.status.success(), "{}", String::from_utf8_lossy(&verified.stdout));

@@ -17,7 +17,7 @@ use wire::{TimeRange, UnixMicros};
 /// The skew of a clock, and the time for which a last frame is shown.
 const NEAR: Duration = Duration::from_secs(2);
 
-/// A case that a verified export had.
+/// A case that an accepted export had.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Sight {
     Recorder,
@@ -106,11 +106,13 @@ impl Judge {
         }
     }
 
-    /// It is verified, names those who have recorded, and passes with the recorders' keys only if it is all theirs.
+    /// It is verified unless it lacks a receipt, names those who have recorded, and passes with the recorders' keys only if it is all theirs.
     pub(super) fn accept(&mut self, file: &[u8], authority: &Authority) -> anyhow::Result<Report> {
         let mut trust = Trust { authority: Some(authority.clone()), ..Trust::default() };
         let report = verify_export_with(file, &trust);
-        ensure!(report.verdict == Verdict::Verified && !report.footage.is_empty(), "{report:?}");
+        let expected =
+            if Sight::Unconfirmed.is_in(&report) { Verdict::Unconfirmed } else { Verdict::Verified };
+        ensure!(report.verdict == expected && !report.footage.is_empty(), "{report:?}");
         for part in &report.footage {
             self.check_signer(part).with_context(|| format!("{part:?}"))?;
         }

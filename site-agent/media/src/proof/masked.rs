@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use wire::signing::Signer;
 
 use super::{
-    DeclaredExport, DeclaredGap, FileBoxes, FindingKind, LedgerHead, Masked, Report, SignedExport, Trust,
-    Verdict, decode_document, encode_document, seal, signers, verdict_line,
+    DeclaredExport, DeclaredGap, FileBoxes, LedgerHead, Masked, Report, SignedExport, Trust, decode_document,
+    encode_document, seal, signers, verdict_line,
 };
 use crate::boxes::Writer;
 
@@ -95,7 +95,7 @@ pub(super) fn verify(front: &[u8], pictures_bytes: u64, mut rest: impl Read, tru
         judge(statement, &payload, trust)
     };
     let report = read().unwrap_or_else(|problem| Report { problems: vec![problem], ..Report::default() });
-    Report { seekable: true, authority_checked: trust.names_authority(), ..report }
+    Report { seekable: true, ..report }
 }
 
 fn judge(statement: MaskStatement, payload: &[u8], trust: &Trust) -> Result<Report, String> {
@@ -116,22 +116,14 @@ fn judge(statement: MaskStatement, payload: &[u8], trust: &Trust) -> Result<Repo
         .ok_or("the signature of the masked copy doesn't match")?;
     let authority = trust.authority_for(Some(&stated));
     let signer = signers::describe(&authority, &maker);
-    let doubts = [
-        (signer.authority.is_none(), FindingKind::Foreign),
-        (signer.revoked, FindingKind::Revoked),
-        (!trust.recorder_keys.is_empty(), FindingKind::OtherKey),
-    ];
-    let findings = Vec::from_iter(
-        doubts.into_iter().filter_map(|(applies, kind)| applies.then_some(kind.at((from_us, to_us)))),
-    );
+    let findings = Vec::from_iter(trust.doubts(&signer, false).map(|kind| kind.at((from_us, to_us))));
     let problems = Vec::from_iter(
         findings.iter().filter(|one| one.kind.fails(trust.is_given())).map(ToString::to_string),
     );
     Ok(Report {
         ok: problems.is_empty(),
-        verdict: if problems.is_empty() { Verdict::Masked } else { Verdict::Failed },
+        intact: true,
         masked: Some(masked),
-        gap_signers: vec![None; gaps.len()],
         authorities: Vec::from_iter(signer.authority.clone()),
         untrusted_authorities: signers::untrusted(Some(&stated), &authority),
         exported: Some(SignedExport {

@@ -50,7 +50,7 @@ pub use report::{
 };
 pub use signers::Trust;
 pub use sources::{OtherSource, SourcedPeriod};
-pub use statements::{ShowTime, Statement, caveats, statements, verdict_line};
+pub use statements::{ShowTime, Statement, caveats, next_steps, statements, verdict_line};
 
 /// Verifies an exported file without anything to trust, so the verdict is never [`Verdict::Verified`].
 pub fn verify_export(file: impl Read) -> Report {
@@ -61,7 +61,17 @@ pub fn verify_export(file: impl Read) -> Report {
 ///
 /// The file's layout decides by which rules, and its proof has to name the same format. So no change of the
 /// proof gets a file checked by weaker rules.
-pub fn verify_export_with(mut file: impl Read, trust: &Trust) -> Report {
+pub fn verify_export_with(file: impl Read, trust: &Trust) -> Report {
+    let mut report = examine(file, trust);
+    report.intact |= report.ok;
+    report.authority_checked = trust.names_authority();
+    report.keys_checked = !trust.recorder_keys.is_empty();
+    report.gap_signers.resize(report.gaps.len(), None);
+    report.verdict = report.weakest_verdict();
+    report
+}
+
+fn examine(mut file: impl Read, trust: &Trust) -> Report {
     let mut front = Vec::new();
     if let Err(error) = file.by_ref().take(masked::FRONT_BYTES as u64).read_to_end(&mut front) {
         return Report { problems: vec![format!("can't read the file: {error}")], ..Report::default() };
@@ -76,19 +86,8 @@ pub fn verify_export_with(mut file: impl Read, trust: &Trust) -> Report {
     let mut report = unwrapped.checked;
     report.seekable = unwrapped.seekable;
     report.ok &= unwrapped.problem.is_none();
+    report.intact &= unwrapped.problem.is_none();
     report.problems.extend(unwrapped.problem);
-    report.authority_checked = trust.names_authority();
-    report.gap_signers.resize(report.gaps.len(), None);
-    let has_unsigned = report.findings.iter().any(|finding| finding.kind == FindingKind::Unsigned);
-    report.verdict = if !report.ok {
-        Verdict::Failed
-    } else if report.exported.is_none() || has_unsigned {
-        Verdict::Unsigned
-    } else if trust.is_given() {
-        Verdict::Verified
-    } else {
-        Verdict::Unchecked
-    };
     report
 }
 

@@ -15,6 +15,8 @@ use super::{
 pub struct Report {
     /// There are no problems. That alone doesn't say who recorded it: see `verdict`.
     pub ok: bool,
+    /// The file matches its proof, and no signature is forged. It may still fail because of who signed it.
+    pub intact: bool,
     pub verdict: Verdict,
     /// Of a masked copy, whose stream, times, gaps and heads are what its maker states of the original.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -56,6 +58,8 @@ pub struct Report {
     pub findings: Vec<Finding>,
     /// Roots or their fingerprints were given. Otherwise the names of signers are only what the file says.
     pub authority_checked: bool,
+    /// Recorders' keys were given, so the file fails unless they have signed all of it.
+    pub keys_checked: bool,
     /// The fingerprints of the trusted roots of all signers in the report.
     pub authorities: Vec<String>,
     /// If a signer is foreign: the fingerprints of the document's roots that aren't trusted.
@@ -76,6 +80,44 @@ pub struct Report {
     pub problems: Vec<String>,
     /// The number of problems that are not listed.
     pub problems_more: usize,
+}
+
+impl Report {
+    /// Returns whether a hub vouches for all of the footage, or the caller does by naming the recorders' keys. A site's
+    /// certificate isn't enough, since it goes on signing after a theft, and can sign for any other site.
+    pub(super) fn is_confirmed(&self) -> bool {
+        let is_by_hub = match (&self.masked, &self.exported) {
+            (Some(_), Some(exported)) => exported.signer.kind == SignatoryKind::Node,
+            _ => self.footage.iter().all(|part| part.received.is_some()),
+        };
+        self.keys_checked || is_by_hub
+    }
+
+    /// Returns whether this is a masked copy whose maker is proven as firmly as the recorder of a verified original.
+    pub fn is_proven_copy(&self) -> bool {
+        self.verdict == Verdict::Masked && self.authority_checked && self.is_confirmed()
+    }
+
+    pub(super) fn has(&self, kind: FindingKind) -> bool {
+        self.findings.iter().any(|finding| finding.kind == kind)
+    }
+
+    /// Returns the first verdict that applies.
+    pub(super) fn weakest_verdict(&self) -> Verdict {
+        if !self.ok {
+            Verdict::Failed
+        } else if self.masked.is_some() {
+            Verdict::Masked
+        } else if self.exported.is_none() || self.has(FindingKind::Unsigned) {
+            Verdict::Unsigned
+        } else if !self.authority_checked {
+            Verdict::Unchecked
+        } else if !self.is_confirmed() {
+            Verdict::Unconfirmed
+        } else {
+            Verdict::Verified
+        }
+    }
 }
 
 /// What a masked copy says beyond what an export does.
@@ -103,8 +145,11 @@ pub enum Verdict {
     Failed,
     /// Intact, but the document or some of the footage has no signature.
     Unsigned,
-    /// Intact and signed, but nothing to trust was given.
+    /// Intact and signed, but no authority was given.
     Unchecked,
+    /// Intact and signed under the authority, but a part has no hub's receipt, and no recorder's key was given.
+    Unconfirmed,
+    /// Intact and signed under the authority, and each part has a hub's receipt or one of the given recorders' keys.
     Verified,
     /// A masked copy, as its maker signed it.
     Masked,
@@ -128,7 +173,7 @@ pub enum FindingKind {
     Forged,
     /// Signed under none of the trusted roots.
     Foreign,
-    /// Signed by a revoked key, and no node vouches for it.
+    /// Signed by a revoked key, and neither a node nor the caller vouches for it.
     Revoked,
     /// Signed by none of the given recorders' keys.
     OtherKey,

@@ -32,8 +32,11 @@ pub struct Trust {
     pub authority: Option<Authority>,
     /// The fingerprints of roots in the file that are to be trusted as well.
     pub fingerprints: Vec<Fingerprint>,
-    /// The keys of trusted recorders. If there are any, all footage must be signed by one of them.
+    /// The keys of trusted recorders. If there are any, all footage must be signed by one of them. What they have signed needs
+    /// no receipt, even if they are revoked: a machine that merely broke is revoked like a stolen one.
     pub recorder_keys: Vec<RecorderPublicKey>,
+    /// The file comes straight from a daemon on the verifier's own machine, so the roots that it states are trusted.
+    pub is_own_file: bool,
 }
 
 impl Trust {
@@ -43,7 +46,34 @@ impl Trust {
     }
 
     pub(super) fn names_authority(&self) -> bool {
+        self.is_own_file || self.restricts_roots()
+    }
+
+    fn restricts_roots(&self) -> bool {
         self.authority.is_some() || !self.fingerprints.is_empty()
+    }
+
+    fn names_key_of(&self, signer: &Signatory) -> bool {
+        self.recorder_keys.iter().any(|key| signer.key == Some(key.to_string()))
+    }
+
+    /// Returns whether the signer is revoked, and the caller hasn't vouched for it by naming its key.
+    fn refuses_as_revoked(&self, signer: &Signatory) -> bool {
+        signer.revoked && !self.names_key_of(signer)
+    }
+
+    /// Returns each reason why a valid signature doesn't count.
+    pub(super) fn doubts(
+        &self,
+        signer: &Signatory,
+        has_receipt: bool,
+    ) -> impl Iterator<Item = FindingKind> + use<> {
+        let doubts = [
+            (signer.authority.is_none(), FindingKind::Foreign),
+            (self.refuses_as_revoked(signer) && !has_receipt, FindingKind::Revoked),
+            (!self.recorder_keys.is_empty() && !self.names_key_of(signer), FindingKind::OtherKey),
+        ];
+        doubts.into_iter().filter_map(|(applies, kind)| applies.then_some(kind))
     }
 
     /// Returns the trusted roots and all revocations, for a document that states the authority `stated` in PEM.
@@ -52,7 +82,7 @@ impl Trust {
     /// are.
     pub(super) fn authority_for(&self, stated: Option<&str>) -> Authority {
         let stated = stated_authority(stated);
-        let stated = if self.names_authority() { stated.pinned_to(&self.fingerprints) } else { stated };
+        let stated = if self.restricts_roots() { stated.pinned_to(&self.fingerprints) } else { stated };
         let mut authority = self.authority.clone().unwrap_or_default();
         authority.roots.extend(stated.roots);
         authority.revocations.add(&stated.revocations);
@@ -100,7 +130,7 @@ pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report)
         .map(|exporter| describe(&authority, &exporter));
     let node_vouches =
         exporter.as_ref().is_some_and(|signer| signer.kind == SignatoryKind::Node && is_trusted(signer));
-    let mut check = SignerCheck { authority, keys: &trust.recorder_keys, node_vouches, findings: Vec::new() };
+    let mut check = SignerCheck { authority, trust, node_vouches, findings: Vec::new() };
 
     let whole = (document.from_us, document.to_us);
     if exporter.is_none() || proof.records.len() < document.gap_entries.len() {
@@ -115,7 +145,7 @@ pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report)
         }
     }
     report.gap_signers = check.gap_signers(&document.gaps, proof.records);
-    if exporter.as_ref().is_some_and(|exporter| exporter.revoked) {
+    if exporter.as_ref().is_some_and(|exporter| trust.refuses_as_revoked(exporter)) {
         let unsigned = document.gaps.iter().zip(&report.gap_signers).filter(|(_, signer)| signer.is_none());
         check.findings.extend(unsigned.map(|(gap, _)| FindingKind::Revoked.at(gap.period())));
     }
@@ -141,8 +171,7 @@ pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report)
 /// Checks the signatures of one document's entries, and collects the findings.
 struct SignerCheck<'a> {
     authority: Authority,
-    /// The recorders' keys that the verifier was given.
-    keys: &'a [RecorderPublicKey],
+    trust: &'a Trust,
     /// The exporter is a trusted node. Such a node accepts nothing from a revoked node, so the receipts that it has of that node
     /// came before the revocation.
     node_vouches: bool,
@@ -157,25 +186,16 @@ struct Signatures {
 }
 
 impl Signatures {
-    /// Returns why the entry's signature doesn't count, or `None` if it does.
-    fn finding(&self) -> Option<FindingKind> {
+    /// Returns each reason why the entry's signature doesn't count.
+    fn doubts(&self, trust: &Trust) -> Vec<FindingKind> {
         match &self.signer {
-            None => Some(FindingKind::Unsigned),
-            Some(signer) if signer.authority.is_none() => Some(FindingKind::Foreign),
-            Some(signer) if signer.revoked && self.received.is_none() => Some(FindingKind::Revoked),
-            Some(_) => None,
+            None => vec![FindingKind::Unsigned],
+            Some(signer) => trust.doubts(signer, self.received.is_some()).collect(),
         }
     }
 }
 
 impl SignerCheck<'_> {
-    /// Returns whether recorders' keys were given, and the entry is validly signed, but with none of them.
-    fn has_other_key(&self, placed: &PlacedEntry<'_>) -> bool {
-        let is_given =
-            |signer: &signing::Signatory| signer.recorder_key.is_some_and(|key| self.keys.contains(&key));
-        !self.keys.is_empty() && placed.signer().ok().flatten().is_some_and(|signer| !is_given(signer))
-    }
-
     /// Verifies an entry's signature and its receipt, and adds a finding if either is forged. Returns `None` if the entry's own
     /// signature is forged.
     fn signatures(&mut self, placed: &PlacedEntry<'_>, period: Period) -> Option<Signatures> {
@@ -203,11 +223,8 @@ impl SignerCheck<'_> {
     /// Returns who has signed and received a piece, and adds the findings about it. Returns `None` if its signature is forged.
     fn footage(&mut self, piece: &Piece<'_>, document: &ProofDocument) -> Option<SignedFootage> {
         let signatures = self.signatures(&piece.placed, piece.period)?;
-        self.findings.extend(signatures.finding().map(|kind| kind.at(piece.period)));
+        self.findings.extend(signatures.doubts(self.trust).into_iter().map(|kind| kind.at(piece.period)));
         let signer = piece.placed.signer().ok()?;
-        if self.has_other_key(&piece.placed) {
-            self.findings.push(FindingKind::OtherKey.at(piece.period));
-        }
         let role = match signer.map(|signer| &signer.chain.holder) {
             None => FootageRole::Unsigned,
             Some(CertificateSubject::Site(site)) if *site == document.site => FootageRole::Recorder,
@@ -227,8 +244,7 @@ impl SignerCheck<'_> {
         let mut by_cause: BTreeMap<&str, Vec<(Period, Signatory)>> = BTreeMap::new();
         for record in records {
             let signatures = self.signatures(&record.placed, record.period);
-            let counting =
-                signatures.filter(|found| found.finding().is_none() && !self.has_other_key(&record.placed));
+            let counting = signatures.filter(|found| found.doubts(self.trust).is_empty());
             if let Some(signer) = counting.and_then(|found| found.signer) {
                 by_cause.entry(&record.cause).or_default().push((record.period, signer));
             }

@@ -90,14 +90,17 @@ pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
     all
 }
 
-/// The result in one line. It begins with `verified`, `intact, signer not checked`, `intact, unsigned`, `masked copy` or `NOT ok`.
+/// The result in one line. It begins with `verified`, `intact, not confirmed by a hub`, `intact, authority not checked`,
+/// `intact, signer not checked`, `intact, unsigned`, `masked copy` or `NOT ok`.
 pub fn verdict_line(report: &Report) -> String {
     let older_format = report.format.filter(|format| *format < ProofDocument::FORMAT);
     let line = match (report.verdict, older_format) {
         (Verdict::Failed, _) => return failure(report),
         (Verdict::Masked, _) => {
-            let maker = if report.authority_checked {
+            let maker = if report.is_proven_copy() {
                 "a machine of this installation"
+            } else if report.authority_checked {
+                "a site's machine, which no hub vouches for,"
             } else {
                 "its maker, who wasn't checked,"
             };
@@ -112,30 +115,73 @@ pub fn verdict_line(report: &Report) -> String {
                 "intact, unsigned: every fragment matches its recorded checksum, but nothing proves who recorded {part}"
             )
         }
+        (Verdict::Unchecked, None) if report.keys_checked => {
+            "intact, authority not checked: every fragment is as the recorder's key signed it, but the names are unproven"
+                .to_owned()
+        }
         (Verdict::Unchecked, None) => {
             "intact, signer not checked: every fragment matches its recorded checksum".to_owned()
         }
-        (Verdict::Verified, None) if report.authority_checked => {
-            "verified  every fragment is as a machine of this installation signed it".to_owned()
+        (Verdict::Unconfirmed, None) => {
+            "intact, not confirmed by a hub: every fragment is as a present or former machine of this installation signed it"
+                .to_owned()
         }
-        (Verdict::Verified, None) => "verified  every fragment is as the recorder's key signed it".to_owned(),
+        (Verdict::Verified, None) if report.keys_checked => {
+            "verified  every fragment is as the recorder's key signed it".to_owned()
+        }
+        (Verdict::Verified, None) => {
+            "verified  every fragment is as a machine of this installation signed it and its hub received it".to_owned()
+        }
     };
     caveats(report).into_iter().fold(line, |line, caveat| line + "; " + caveat)
 }
 
+/// How to prove what the verdict leaves open.
+pub fn next_steps(report: &Report) -> Vec<&'static str> {
+    let is_signed = report.ok && report.verdict != Verdict::Unsigned;
+    let lacks_hub = is_signed && !report.is_confirmed();
+    let steps = [
+        (
+            report.verdict == Verdict::Unsigned,
+            "nothing can add a signature afterwards: export the same range at the site and at the hub, and compare the heads",
+        ),
+        (
+            is_signed && !report.authority_checked,
+            "to prove who signed it, give --ca or --fingerprint; the operator gets both from `holdfast ca`",
+        ),
+        (
+            lacks_hub && report.masked.is_none(),
+            "to get the hub's receipts, export it again once the site has reached its hub",
+        ),
+        (lacks_hub && report.masked.is_some(), "to get the hub's signature, make the copy at the hub"),
+        (
+            lacks_hub || (report.intact && report.has(FindingKind::Revoked)),
+            "if the recorder was never stolen, name its key with --recorder-key; take it from the operator, not from this file",
+        ),
+    ];
+    steps.into_iter().filter_map(|(applies, step)| applies.then_some(step)).collect()
+}
+
 /// What a reader has to know about a file that hasn't failed.
 pub fn caveats(report: &Report) -> Vec<&'static str> {
-    let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
     let any = |is: fn(&SignedFootage) -> bool| report.footage.iter().any(is);
     let clock_was = |state| report.clock.iter().any(|part| part.state == state);
     let caveats = [
         (!report.other_devices.is_empty(), "some or all of it is from another device than the camera"),
         (clock_was(ClockFinding::Measured), "some or all of it is dated by a wrong clock"),
         (clock_was(ClockFinding::Unknown), "the true time of some or all of it is unknown"),
-        (has(FindingKind::Revoked), "a revoked key signed a part"),
-        (has(FindingKind::Foreign), "a part is signed under another authority"),
+        (report.has(FindingKind::Revoked), "a revoked key signed a part"),
+        (report.has(FindingKind::Foreign), "a part is signed under another authority"),
         (any(|part| part.role == FootageRole::OtherSite), "another site signed a part"),
-        (any(|part| part.received.is_none()), "no hub confirms some or all of it"),
+        (
+            report.verdict != Verdict::Unconfirmed && any(|part| part.received.is_none()),
+            "no hub confirms some or all of it",
+        ),
+        (
+            report.keys_checked
+                && any(|part| part.received.is_none() && part.signer.as_ref().is_some_and(|one| one.revoked)),
+            "a REVOKED key signed a part, which counts only because you named that key: don't rely on it if the machine was stolen",
+        ),
         (
             any(|part| part.received.as_ref().is_some_and(|one| one.late)),
             "some or all of it reached the hub late",
@@ -144,8 +190,8 @@ pub fn caveats(report: &Report) -> Vec<&'static str> {
             any(|part| part.received.as_ref().is_some_and(|one| one.early)),
             "some or all of it is dated after it reached the hub",
         ),
-        (has(FindingKind::LeftOut), "recorded footage is left out"),
-        (has(FindingKind::Repeated), "some footage is in the file twice"),
+        (report.has(FindingKind::LeftOut), "recorded footage is left out"),
+        (report.has(FindingKind::Repeated), "some footage is in the file twice"),
     ];
     caveats.into_iter().filter_map(|(applies, caveat)| applies.then_some(caveat)).collect()
 }

@@ -52,7 +52,9 @@ pub(super) fn verify(boxes: FileBoxes<impl Read>, trust: &Trust) -> Report {
         }
     }
     let mut report = check.report;
-    report.ok = report.problems.is_empty() && found.fragments.iter().all(Result::is_ok);
+    let is_readable = found.fragments.iter().all(Result::is_ok);
+    report.ok = report.problems.is_empty() && is_readable;
+    report.intact &= is_readable;
     report
 }
 
@@ -127,6 +129,7 @@ impl Check {
         }
         let findings = merged(findings);
         if self.report.problems.is_empty() {
+            self.report.intact = !findings.iter().any(|finding| finding.kind.fails(false));
             let failing = findings.iter().filter(|finding| finding.kind.fails(trust.is_given()));
             self.problems(failing.map(ToString::to_string));
         }

@@ -98,7 +98,7 @@ pub(crate) fn verify_export_with(mut file: impl Read, trust: &Trust) -> Report {
     file.read_to_end(&mut bytes).unwrap();
     let report = media::proof::verify_export_with(bytes.as_slice(), trust);
     let (command, page) = (json!(report), show(&bytes, &Form::of(trust)).report);
-    for key in ["verdict", "findings"] {
+    for key in ["verdict", "findings", "intact"] {
         assert_eq!(
             page[key], command[key],
             "the page found {}, the command {:?}",

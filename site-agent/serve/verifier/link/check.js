@@ -44,7 +44,11 @@ function summarize(results) {
     const next = cannot ? `No signature was checked: ${cannot}.` : "To prove who signed, enter the sender's fingerprint and check again.";
     return notice("unchecked", `${all} intact; the signer is not checked`, next, remarks);
   }
-  return notice("verified", `✓ ${all} verified`, "The footage is unchanged since a machine of the sender signed it.", remarks);
+  if (count("unconfirmed") > 0) {
+    return notice("unconfirmed", `${all} intact, but not all footage is confirmed by a hub`, "Read the result below each video.");
+  }
+  const proven = "The footage is unchanged since a machine of the sender signed it, and the sender's hub received it.";
+  return notice("verified", `✓ ${all} verified`, proven, remarks);
 }
 
 function forgetResults() {

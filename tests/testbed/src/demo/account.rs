@@ -9,9 +9,11 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use archive::Archive;
 use archive::verify::{VerifyReport, verify};
-use media::proof::verify_export;
+use input::pem::Pem;
+use media::proof::{Trust, Verdict, verdict_line, verify_export_with};
 use testbed::oracle::{self, Comparison, Recorded, Sent};
 use testbed::rig::{Rig, StoreReader};
+use wire::signing::Authority;
 use wire::{RangeSet, StreamId, UnixMicros};
 
 use super::node_loss::NodeLoss;
@@ -147,8 +149,15 @@ impl Account {
         let path = format!("/sites/{}/cameras/{}/export.mp4?from={}&to={}", site.id, camera.id, from.0, to.0);
         let mut file = Vec::new();
         rig.hub()?.download(&path)?.1.read_to_end(&mut file).context("download the export")?;
-        let report = verify_export(file.as_slice());
-        ensure!(report.ok && report.frames > 0, "the export across the cut: {:?}", report.problems);
+        let authority = Authority::from_pem(&Pem::read(&rig.authority())?)?;
+        let report =
+            verify_export_with(file.as_slice(), &Trust { authority: Some(authority), ..Trust::default() });
+        ensure!(
+            report.verdict == Verdict::Verified && report.frames > 0,
+            "the export across the cut: {} {:?}",
+            verdict_line(&report),
+            report.problems
+        );
         ensure!(report.gaps.is_empty(), "the export across the cut has gaps: {:?}", report.gaps);
         Ok(())
     }

@@ -38,10 +38,20 @@ pub(super) fn ensure_includes(what: &str, now: &Value, before: &Value) -> anyhow
     Ok(())
 }
 
+/// What `holdfast verify` says of an intact file if it has nothing to trust.
+fn report_without_trust(installation: &Installation, file: &str) -> anyhow::Result<Value> {
+    let output = installation.run(&format!("holdfast verify {file} --json"))?;
+    let report: Value = serde_json::from_slice(&output.stdout).with_context(|| format!("{output:?}"))?;
+    ensure!(output.status.code() == Some(1) && report["intact"] == true, "{report:#}");
+    Ok(report)
+}
+
 pub(super) fn opens_whole(installation: &mut Installation) -> anyhow::Result<()> {
-    let verified = installation.must_run("holdfast verify export.mp4 --json")?;
-    let verified = serde_json::from_str(verified.lines().last().unwrap_or_default())?;
-    ensure_includes("the export", &verified, &installation.expected["export"])?;
+    // Those releases called a file verified although they had nothing to trust.
+    let mut expected = installation.expected["export"].clone();
+    expected["ok"] = false.into();
+    expected["verified"] = false.into();
+    ensure_includes("the export", &report_without_trust(installation, "export.mp4")?, &expected)?;
     for (file, before) in installation.expected["signed"]["exports"].as_object().into_iter().flatten() {
         let verified = installation.must_run(&format!("holdfast verify {file} --ca trusted.pem --json"))?;
         ensure_includes(file, &serde_json::from_str(verified.lines().last().unwrap_or_default())?, before)?;
@@ -138,8 +148,7 @@ fn is_exported_with_its_signatures(installation: &Installation) -> anyhow::Resul
     let from_us = segment["from_us"].as_i64().context("a segment")? + 1_000_000;
     let path = format!("/sites/{SHOP}/cameras/till-1/export.mp4?from={from_us}&to={}", from_us + 2_000_000);
     std::fs::write(installation.path("again-at-hub.mp4"), installation.get(HUB, &path)?.body)?;
-    let printed = installation.must_run("holdfast verify again-at-hub.mp4 --json")?;
-    let report: Value = serde_json::from_str(printed.lines().last().unwrap_or_default())?;
+    let report = report_without_trust(installation, "again-at-hub.mp4")?;
     let role = if installation.expected.get("signed").is_some() { "recorder" } else { "unsigned" };
     ensure!(report["footage"][0]["role"] == role, "expected the role `{role}`: {report:#}");
     Ok(())

@@ -5,7 +5,7 @@ use holdfast_tests::cluster::CAMERA;
 use holdfast_tests::scene::{PATIENCE, QUICK, camera, play, site};
 use testbed::rig::eventually;
 
-use super::{Period, list, recorder_key};
+use super::{Period, is_confirmed, list, recorder_key};
 
 #[test]
 fn a_damaged_key_is_a_problem_until_it_is_put_back() {
@@ -24,7 +24,8 @@ fn a_damaged_key_is_a_problem_until_it_is_put_back() {
         shop.stop()?;
         std::fs::write(&file, &saved[..saved.len() / 2])?;
         shop.start()?;
-        let meanwhile = Period::next_at(shop)?.export(shop, scene.file("meanwhile.mp4"))?;
+        let meanwhile =
+            Period::next_at(shop)?.export_when(shop, scene.file("meanwhile.mp4"), "", is_confirmed)?;
         let said = problem()?;
         ensure!(said.as_ref().is_some_and(|message| message.contains("gateway-key")), "{said:?}");
         meanwhile.verify_with(&scene.rig.authority())?.passes_as("verified")?;
@@ -36,7 +37,9 @@ fn a_damaged_key_is_a_problem_until_it_is_put_back() {
             Ok(())
         })?;
         let afterwards = Period::next_at(shop)?.export(shop, scene.file("afterwards.mp4"))?;
-        afterwards.verify(&["--recorder-key", &key])?.passes_as("verified")?;
+        afterwards
+            .verify(&["--recorder-key", &key, "--ca", &scene.rig.authority().to_string_lossy()])?
+            .passes_as("verified")?;
         scene.rig.stop()
     });
 }

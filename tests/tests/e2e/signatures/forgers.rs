@@ -46,11 +46,12 @@ fn another_installation_with_the_same_names_and_its_clock_set_back_is_found_out(
             ensure!(verified.json["exported"]["signer"]["name"] == "hub-1", "{}", verified.json);
         }
         forged.verify(&["--recorder-key", &key])?.fails_for("other_key")?;
-        genuine.verify(&["--recorder-key", &key])?.passes_as("verified")?;
+        genuine.verify(&["--recorder-key", &key])?.fails_as("intact, authority not checked")?;
+        genuine.verify(&["--recorder-key", &key, "--fingerprint", fingerprint])?.passes_as("verified")?;
 
         // With nothing to trust, only the fingerprints tell them apart.
-        let forged = forged.verify(&[])?.passes_as("intact, signer not checked")?.json;
-        let genuine = genuine.verify(&[])?.passes_as("intact, signer not checked")?.says(fingerprint)?.json;
+        let forged = forged.verify(&[])?.fails_as("intact, signer not checked")?.json;
+        let genuine = genuine.verify(&[])?.fails_as("intact, signer not checked")?.says(fingerprint)?.json;
         ensure!(forged["stream"] == genuine["stream"], "{forged}");
         ensure!(list(&forged["authorities"]).len() == 1 && forged["authorities"] != fingerprints, "{forged}");
 

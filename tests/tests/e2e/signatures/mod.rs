@@ -141,7 +141,12 @@ impl Verification {
     fn ends(self, passes: bool, verdict: &str) -> anyhow::Result<Self> {
         let has_verdict = self.text.lines().last().is_some_and(|line| line.starts_with(verdict));
         let is_right = has_verdict && self.passes == passes && self.json["ok"] == passes;
-        ensure!(is_right, "expected `{verdict}` and success = {passes}, got {}: {}", self.passes, self.text);
+        ensure!(
+            is_right && self.json["verified"] == passes,
+            "expected `{verdict}` and success = {passes}, got {}: {}",
+            self.passes,
+            self.text
+        );
         Ok(self)
     }
 }

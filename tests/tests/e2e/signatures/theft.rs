@@ -49,8 +49,12 @@ fn what_arrived_before_a_theft_verifies_and_what_the_thief_signs_does_not() {
         let afterwards = Period::next_at(shop)?;
         let by_thief = afterwards.export(shop, scene.file("by-thief.mp4"))?;
         by_thief.verify_with(&authority)?.fails_for("revoked")?;
-        // A file from before the theft can't know of the revocation.
-        by_thief.verify_with(&scene.rig.authority())?.passes_as("verified")?.says("no hub confirms")?;
+        // Neither a file from before the theft nor a fingerprint can know of the revocation.
+        let fingerprints = hub.get("/ca")?["fingerprints"].take();
+        let fingerprint = fingerprints[0].as_str().context("the authority has a fingerprint")?;
+        for flags in [["--ca", &scene.rig.authority().to_string_lossy()], ["--fingerprint", fingerprint]] {
+            by_thief.verify(&flags)?.fails_as("intact, not confirmed by a hub")?;
+        }
 
         // The disk comes back, and a machine that the hub trusts hands in what the thief has signed.
         shop.stop()?;

@@ -25,7 +25,8 @@ fn an_honest_export_names_recorder_hub_and_exporter() {
     for (trust, verdict) in [
         (scene.trust(), Verdict::Verified),
         (by_fingerprint, Verdict::Verified),
-        (by_key, Verdict::Verified),
+        (Trust { is_own_file: true, ..Trust::default() }, Verdict::Verified),
+        (by_key, Verdict::Unchecked),
         (Trust::default(), Verdict::Unchecked),
     ] {
         let report = draft.verify(&trust);
@@ -122,7 +123,7 @@ fn a_revoked_key_counts_only_with_a_receipt() {
     let report = unconfirmed().signed_by(&scene.site).verify(&trust);
     assert_eq!((report.verdict, findings(&report)), (Verdict::Failed, vec![(Revoked, 12, 16)]));
     let report = unconfirmed().signed_by(&scene.site).verify(&scene.trust());
-    assert!(report.verdict == Verdict::Verified && verdict_line(&report).contains("no hub confirms"));
+    assert_eq!((report.verdict, findings(&report)), (Verdict::Unconfirmed, vec![]));
     let thiefs_hub = Scene::new();
     let draft = scene.whole(Signers { recorder: &scene.site.signer, node: Some(&thiefs_hub.node) });
     assert_eq!(findings(&draft.signed_by(&scene.site).verify(&trust)), [(Revoked, 0, 16)]);
@@ -149,7 +150,7 @@ fn a_revoked_node_needs_another_to_vouch_for_it() {
         assert_eq!(findings(&standby().signed_by(exporter).verify(&trust)), [(Revoked, 0, 16)]);
     }
     let report = scene.whole(scene.honest()).signed_by(&scene.site).verify(&trust);
-    assert_eq!((report.verdict, report.footage[0].received.is_none()), (Verdict::Verified, true));
+    assert_eq!((report.verdict, report.footage[0].received.is_none()), (Verdict::Unconfirmed, true));
 }
 
 #[test]

@@ -80,7 +80,9 @@ pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
     FileCheck {
         verdict: match report.verdict {
             Verdict::Verified => FileVerdict::Verified,
-            Verdict::Unsigned | Verdict::Unchecked | Verdict::Masked => FileVerdict::Unsigned,
+            Verdict::Unsigned | Verdict::Unchecked | Verdict::Unconfirmed | Verdict::Masked => {
+                FileVerdict::Unsigned
+            }
             Verdict::Failed => FileVerdict::Failed,
         },
         signers: shortened(signers),

@@ -114,6 +114,11 @@ async fn mask_and_verify(codec: VideoCodec) {
     let file = server.get_as(&format!("{link}/files/{name}"), "").await.body;
     let report = verify_export_with(file.as_slice(), &ours.by_fingerprint());
     assert!(verdict_line(&report).starts_with("masked copy, not the original"), "{report:?}");
+    assert!(!report.is_proven_copy(), "a site has made it, and may be stolen");
+    assert!(show(&file, &Form::of(&ours.by_fingerprint())).words.contains("no hub vouches for that machine"));
+    assert!(verify_export_with(file.as_slice(), &ours.with_key(ours.by_fingerprint())).is_proven_copy());
+    assert!(!verify_export_with(file.as_slice(), &ours.by_key()).is_proven_copy());
+    assert_eq!(verify_export_with(file.as_slice(), &theirs.with_key(ours.by_ca())).verdict, Verdict::Failed);
     assert_eq!(report.masked.unwrap().masking["masks"][0]["moments"][1]["at_us"], json!(at(10.0)));
     assert_eq!((report.gaps.len(), report.heads.len()), (1, 1));
     assert!(show(&file, &Form::default()).words.starts_with("A masked copy, not the original"));

@@ -5,5 +5,6 @@ mod masked;
 mod page;
 mod seeds;
 mod seekable;
+mod verdicts;
 mod ways;
 mod workshop;

@@ -15,7 +15,7 @@ use crate::verifiers::{Form, show, verify_export_with};
 
 /// The page's words, once both verifiers have come to this verdict.
 #[track_caller]
-fn words(file: &[u8], trust: &Trust, verdict: Verdict) -> String {
+pub(super) fn words(file: &[u8], trust: &Trust, verdict: Verdict) -> String {
     let report = verify_export_with(file, trust);
     assert_eq!(report.verdict, verdict, "{report:#?}");
     let words = show(file, &Form::of(trust)).words;
@@ -24,13 +24,13 @@ fn words(file: &[u8], trust: &Trust, verdict: Verdict) -> String {
 }
 
 #[track_caller]
-fn assert_says(words: &str, wanted: &[&str]) {
+pub(super) fn assert_says(words: &str, wanted: &[&str]) {
     for part in wanted {
         assert!(words.contains(part), "{part:?} is missing in\n{words}");
     }
 }
 
-fn with_second_segment_by(shop: &Workshop, machine: &Machine) -> Draft {
+pub(super) fn with_second_segment_by(shop: &Workshop, machine: &Machine) -> Draft {
     shop.with_other_run(1, |place, entry| machine.signer.sign_entry(place, entry))
 }
 
@@ -43,7 +43,7 @@ async fn a_genuine_export_is_verified_only_with_something_to_trust() {
     let mut exported = draft.export(&ours.node);
     let root = ours.by_fingerprint().fingerprints[0].to_string();
     for file in [exported.bytes(), wrap(&exported.bytes()).unwrap()] {
-        for trust in [ours.by_ca(), ours.by_fingerprint(), ours.by_key()] {
+        for trust in [ours.by_ca(), ours.by_fingerprint(), ours.with_key(ours.by_ca())] {
             let said = [
                 "✓ Verified",
                 "Recorded and signed by the recorder of site shop-7.",
@@ -94,7 +94,7 @@ async fn footage_of_other_machines_is_named_as_theirs() {
         node.signer.sign_entry(place, Entry::new(entry.at(), Kind::Salvage(salvage)))
     });
     let partner = shop.ours.installation.site("shop-8");
-    for (draft, role, said) in [
+    for (mut draft, role, said) in [
         (with_second_segment_by(&shop, node), FootageRole::Standby, "by the standby on hub node hub-1"),
         (
             with_second_segment_by(&shop, &partner),
@@ -103,10 +103,10 @@ async fn footage_of_other_machines_is_named_as_theirs() {
         ),
         (salvage, FootageRole::Salvage, "Received by the hub, not signed by the recorder"),
     ] {
+        draft.add_receipt(1, node);
         let file = draft.export(node).bytes();
         assert_eq!(verify_export_with(file.as_slice(), &Trust::default()).footage[1].role, role);
-        let said = [said, "Not confirmed by a hub.", "Some or all of it is not confirmed by a hub."];
-        assert_says(&words(&file, &shop.ours.by_ca(), Verdict::Verified), &said);
+        assert_says(&words(&file, &shop.ours.by_ca(), Verdict::Verified), &[said]);
         let said = [
             "✕ Failed",
             "22:13:24.000 UTC to\n2023-11-14 22:13:28.000 UTC\nNot signed by the recorder's key",
@@ -134,8 +134,7 @@ async fn a_recorder_cant_make_old_footage_look_prompt_by_the_end_that_it_signs()
         let segment = Segment { end_us: at(3600.0).0, ..entry.segment().unwrap().clone() };
         shop.ours.recorder.signer.sign_entry(place, Entry::new(at(3600.0), Kind::Segment(segment)))
     });
-    draft.document.segments[1].receipt =
-        Some(Placed::of(&draft.document.segments[1]).receipt(&shop.ours.node));
+    draft.add_receipt(1, &shop.ours.node);
     // Without the fragment that lasts until then.
     draft.arrange(&[4, 5, 6]);
     let document = &mut draft.document;
@@ -198,7 +197,8 @@ async fn what_arrived_before_a_revocation_stays_verified() {
         ];
         assert_says(&words(&file, &ours.after(revocations), Verdict::Verified), &said);
     }
-    let replacement = with_second_segment_by(&shop, &ours.installation.replacement("shop-7"));
+    let mut replacement = with_second_segment_by(&shop, &ours.installation.replacement("shop-7"));
+    replacement.add_receipt(1, &ours.node);
     words(
         &replacement.export(&ours.node).bytes(),
         &ours.after(ours.recorder.revocation()),
@@ -213,7 +213,7 @@ async fn keys_of_other_kinds_are_checked_too() {
         let key = KeyPair::generate_for(algorithm).unwrap();
         let node = shop.ours.installation.machine_with_key(&shop.ours.node.chain.holder, 2051, key);
         let mut draft = with_second_segment_by(&shop, &node);
-        draft.document.segments[1].receipt = Some(Placed::of(&draft.document.segments[1]).receipt(&node));
+        draft.add_receipt(1, &node);
         let mut exported = draft.export(&node);
         words(&exported.bytes(), &shop.ours.by_ca(), Verdict::Verified);
         exported.document.gaps[0].detail.push('.');
@@ -242,7 +242,7 @@ async fn the_form_takes_what_people_save_and_paste() {
     let (ours, file) = (&shop.ours, shop.genuine().export(&shop.ours.node).bytes());
     let ca = |bytes: &[u8]| Form { ca: Some(bytes.to_vec()), ..Form::default() };
     let fingerprints = |fingerprints: String| Form { fingerprints, ..Form::default() };
-    let keys = |keys: String| Form { keys, ..Form::default() };
+    let keys = |keys: String| Form { keys, ..Form::of(&ours.by_ca()) };
     let (authority, other) = (ours.installation.authority(), shop.theirs.installation.authority().to_pem());
     let (pem, root) = (authority.to_pem(), authority.fingerprints().next().unwrap().to_string());
     let key = ours.recorder.recorder_key.unwrap().to_string();

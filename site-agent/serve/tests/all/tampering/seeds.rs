@@ -35,7 +35,9 @@ async fn tamper(seeds: Range<usize>) {
         });
         assert_eq!(named.collect::<BTreeSet<_>>(), expected.iter().copied().collect(), "{report:#?}");
         let verdict = match expected[0].0 {
-            FindingKind::LeftOut if trust.is_given() => Verdict::Verified,
+            FindingKind::LeftOut if trust.authority.is_some() || !trust.fingerprints.is_empty() => {
+                Verdict::Verified
+            }
             FindingKind::LeftOut => Verdict::Unchecked,
             FindingKind::Unsigned => Verdict::Unsigned,
             _ => Verdict::Failed,

@@ -150,11 +150,6 @@ impl<'a> Forger<'a> {
     }
 }
 
-fn add_receipt(draft: &mut Draft, segment: usize, by: &Machine) {
-    let listed = &mut draft.document.segments[segment];
-    listed.receipt = Some(Placed::of(listed).receipt(by));
-}
-
 /// Another content with the old signature.
 fn rewritten(entry: &Entry, kind: Kind) -> String {
     let signature = Signature::decode(entry.signature().clone()).unwrap();
@@ -293,7 +288,7 @@ fn edit_a_receipt(forger: &mut Forger<'_>) -> Tampering {
             all[segment].receipt = Some(hex::encode(receipt.encode_to_vec()));
         }
         1 => all[segment].receipt = all[(segment + 1) % SEGMENTS].receipt.clone(),
-        _ => add_receipt(&mut draft, segment, &forger.shop.ours.recorder),
+        _ => draft.add_receipt(segment, &forger.shop.ours.recorder),
     }
     forger.signed_again(draft, named(Forged, fragments_of(segment)))
 }
@@ -354,16 +349,16 @@ fn steal_a_key(forger: &mut Forger<'_>) -> Tampering {
         (forger.made_up_by(&ours.recorder, segment), ours.recorder.revocation());
     match forger.among(0..4) {
         0 => {}
-        1 => add_receipt(&mut draft, segment, &theirs.node),
+        1 => draft.add_receipt(segment, &theirs.node),
         2 => {
             let stolen_too = ours.installation.node("hub-2");
-            add_receipt(&mut draft, segment, &stolen_too);
+            draft.add_receipt(segment, &stolen_too);
             revocations.add(&stolen_too.revocation());
         }
         _ => {
             // With the issuer's key, the thief makes a recorder and a node of his own.
             draft = forger.made_up_by(&ours.installation.replacement(site().as_str()), segment);
-            add_receipt(&mut draft, segment, &ours.installation.node("hub-1"));
+            draft.add_receipt(segment, &ours.installation.node("hub-1"));
             revocations = ours.installation.issuer_revocation(&[&ours.recorder, &ours.node]);
         }
     }
@@ -377,7 +372,7 @@ fn make_up_at_the_hub(forger: &mut Forger<'_>) -> Tampering {
     let double = ours.installation.site(site().as_str());
     let signer = if forger.random.random() { &double } else { &ours.node };
     let mut draft = forger.made_up_by(signer, segment);
-    add_receipt(&mut draft, segment, &ours.node);
+    draft.add_receipt(segment, &ours.node);
     let trust = Trust { recorder_keys: ours.by_key().recorder_keys, ..forger.any_trust() };
     Tampering { file: draft.export(&ours.node), trust, expected: named(OtherKey, fragments_of(segment)) }
 }

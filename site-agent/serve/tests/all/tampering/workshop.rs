@@ -106,6 +106,10 @@ impl Company {
         Trust { recorder_keys: self.recorder.recorder_key.into_iter().collect(), ..Trust::default() }
     }
 
+    pub(super) fn with_key(&self, trust: Trust) -> Trust {
+        Trust { recorder_keys: self.by_key().recorder_keys, ..trust }
+    }
+
     /// Records, and gives the proof of an export of it all, with the node's receipts.
     async fn proof(&self, sound: u8) -> ProofDocument {
         let scene = Scene::empty().await;
@@ -250,6 +254,11 @@ impl Draft {
             (pieces[0].shown_us.0, pieces[pieces.len() - 1].shown_us.1);
         self.document.segments = pieces;
         self.fragments = order.iter().map(|index| self.fragments[*index].clone()).collect();
+    }
+
+    pub(super) fn add_receipt(&mut self, segment: usize, by: &Machine) {
+        let listed = &mut self.document.segments[segment];
+        listed.receipt = Some(Placed::of(listed).receipt(by));
     }
 
     pub(super) fn add_gap(&mut self, (from_us, to_us): (i64, i64), state: &str, cause: &str) {
