@@ -15,8 +15,15 @@ pub(super) struct LocalDaemon {
     pub url: String,
     /// The same for other machines, if a hub node knows its own address or that of its proxy.
     pub public_url: Option<String>,
-    /// The installation's authority, if the daemon serves HTTPS.
-    pub ca: Option<PathBuf>,
+    /// The file with the installation's authority.
+    pub authority: PathBuf,
+}
+
+impl LocalDaemon {
+    /// The authority with which to check the daemon's certificate, if it serves HTTPS.
+    pub(super) fn https_authority(self) -> Option<PathBuf> {
+        self.url.starts_with("https:").then_some(self.authority)
+    }
 }
 
 /// The keys of a daemon's configuration that tell where its API is.
@@ -65,7 +72,7 @@ pub(super) fn find() -> Option<LocalDaemon> {
                 listen.set_ip(Ipv4Addr::LOCALHOST.into());
             }
             let is_https = config.http.certificate.is_some();
-            let ca = is_https.then(|| folder.join(config.identity.ca.as_deref().unwrap_or(CA)));
+            let authority = folder.join(config.identity.ca.as_deref().unwrap_or(CA));
             let own = own_address(&config).filter(|_| is_https);
             let own = own.map(|own| format!("https://{}", NodeAddress { port: listen.port(), ..own }));
             let stated = config.hub.public_url.as_ref().and_then(|url| url.parse::<HubUrl>().ok());
@@ -74,7 +81,7 @@ pub(super) fn find() -> Option<LocalDaemon> {
             Some(LocalDaemon {
                 public_url,
                 url: format!("{}://{listen}", if is_https { "https" } else { "http" }),
-                ca,
+                authority,
             })
         },
     )

@@ -7,6 +7,7 @@ pub mod account;
 pub mod alert;
 pub mod approval;
 pub mod audit;
+mod authority;
 pub mod ca;
 mod camera;
 pub mod cameras;

@@ -51,7 +51,7 @@ impl TargetArgs {
             .ca
             .clone()
             .or_else(|| std::env::var_os(CA).filter(|file| !file.is_empty()).map(PathBuf::from))
-            .or_else(|| local?.ca);
+            .or_else(|| local?.https_authority());
         Ok(Client::with_authority(base, token, silence, ca.as_deref())?.with_failover().with_version_check())
     }
 }

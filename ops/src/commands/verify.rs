@@ -1,27 +1,26 @@
-//! `holdfast verify`: verifies an exported file, without a hub or site.
+//! `holdfast verify`: verifies an exported file. It needs no hub or site.
 
 use std::fmt::Write;
 use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 use api::footage::FootageSource;
-use input::pem::Pem;
 use media::proof::{
     DeclaredConflict, DeclaredGap, Finding, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict,
-    statements, verdict_line, verify_export_with,
+    next_steps, statements, verdict_line, verify_export_with,
 };
 use serde_json::{Value, json};
 use wire::UnixMicros;
-use wire::signing::{Authority, Fingerprint, RecorderPublicKey};
+use wire::signing::{Fingerprint, RecorderPublicKey};
 use wire::time::ClockOffset;
 use wire::time::rfc3339;
 
 use super::coverage::{frames_lost, recorded_twice, source_description, span_description};
 use super::table::{Table, cell, number};
 use super::time::Clock;
-use super::{bar, human, print, print_json};
+use super::{authority, bar, human, print, print_json};
 use crate::client::clean;
 
 /// Lines of findings. `--json` has all.
@@ -31,8 +30,8 @@ const FINDINGS_MAX: usize = 50;
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
 Checks that the file is as it was recorded, and says who recorded, received and exported it.
-Anybody can sign under any name: only --ca, --fingerprint or --recorder-key rule out a forgery.
-With one of them, a file that is intact but unsigned fails too.")]
+It succeeds only if the installation's authority vouches for the signers, and each part has a hub's receipt or a key
+from --recorder-key. Give the authority with --ca or --fingerprint; a machine of the installation uses its own.")]
 pub struct Args {
     /// The exported file
     export: PathBuf,
@@ -42,7 +41,7 @@ pub struct Args {
     /// The SHA-256 fingerprint of the installation's authority; may be repeated
     #[arg(long, value_name = "HEX")]
     fingerprint: Vec<Fingerprint>,
-    /// Accept only footage that this recorder's key has signed, which excludes the hub; may be repeated
+    /// The key of a recorder that was never stolen: its footage needs no receipt, and all other footage fails; may be repeated
     #[arg(long, value_name = "HEX")]
     recorder_key: Vec<RecorderPublicKey>,
     /// Accept a masked copy, which otherwise fails because it isn't the original
@@ -53,29 +52,31 @@ pub struct Args {
     json: bool,
 }
 
-/// `holdfast verify`. Returns whether the file is genuine.
+/// `holdfast verify`. Returns whether the file is proven to be genuine.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
+    let authority = match &args.ca {
+        Some(file) => Some(authority::read(file).context("--ca")?),
+        None if args.fingerprint.is_empty() => authority::of_this_machine(),
+        None => None,
+    };
     let trust = Trust {
-        authority: args.ca.as_deref().map(read_authority).transpose()?,
+        authority,
         fingerprints: args.fingerprint.clone(),
         recorder_keys: args.recorder_key.clone(),
+        is_own_file: false,
     };
     let (report, bytes) = check_with(&args.export, &trust)?;
-    let passes = match report.verdict {
-        Verdict::Masked => args.masked,
-        verdict if trust.is_given() => verdict == Verdict::Verified,
-        _ => report.ok,
-    };
+    let passes = report.verdict == Verdict::Verified || (args.masked && report.is_proven_copy());
     let differing = differing_fingerprints(&report, &trust);
     if args.json {
         let mut json = to_json(&report, &args.export, bytes);
-        (json["ok"], json["verified"]) = (passes.into(), passes.into());
+        json["ok"] = passes.into();
         json["masked"] = json!(report.masked);
         json["fingerprint_differs"] = differing.is_some().into();
         print_json(&json)?;
     } else {
         print(&(differing.unwrap_or_default() + &describe(&report, &args.export, bytes, &Clock::system())))?;
-        if report.verdict == Verdict::Masked && !passes {
+        if report.verdict == Verdict::Masked && !args.masked {
             print("NOT ok    a masked copy is accepted only with --masked\n")?;
         }
     }
@@ -97,12 +98,7 @@ fn differing_fingerprints(report: &Report, trust: &Trust) -> Option<String> {
     })
 }
 
-fn read_authority(path: &Path) -> anyhow::Result<Authority> {
-    let authority = Pem::read(path).map_err(Into::into).and_then(|pem| Authority::from_pem(&pem));
-    authority.map_err(|error| anyhow!("--ca: {} {error}", path.display()))
-}
-
-/// Verifies a file. Also returns its length.
+/// Verifies a file without anything to trust. Also returns its length.
 pub(super) fn check(path: &Path) -> anyhow::Result<(Report, u64)> {
     check_with(path, &Trust::default())
 }
@@ -150,7 +146,8 @@ pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
     let known = !report.stream.is_empty();
     json!({
         "ok": report.ok,
-        "verified": report.ok,
+        "verified": report.verdict == Verdict::Verified,
+        "intact": report.intact,
         "incomplete": left_out(report).is_some(),
         "file": file.display().to_string(),
         "bytes": bytes,
@@ -176,6 +173,8 @@ pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
         "verdict": report.verdict,
         "findings": with_times(json!(report.findings)),
         "authority_checked": report.authority_checked,
+        "keys_checked": report.keys_checked,
+        "next_steps": next_steps(report),
         "authorities": report.authorities,
         "untrusted_authorities": report.untrusted_authorities,
         "exported": with_times(json!(report.exported)),
@@ -265,6 +264,9 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
     if report.findings.len() > FINDINGS_MAX {
         let _ = writeln!(text, "          and {} more", report.findings.len() - FINDINGS_MAX);
     }
+    for step in next_steps(report) {
+        let _ = writeln!(text, "next      {step}");
+    }
     text + &verdict_line(report) + "\n" + &left_out(report).unwrap_or_default()
 }
 
@@ -338,7 +340,8 @@ mod tests {
             let (report, bytes) = check(&file).unwrap();
             let (json, text) =
                 (to_json(&report, &file, bytes), describe(&report, &file, bytes, &Clock::system()));
-            assert_eq!((&json["verified"], &json["format"]), (&json!(true), &json!(format)));
+            assert_eq!((&json["intact"], &json["format"]), (&json!(true), &json!(format)));
+            assert_eq!(json["verified"], false);
             let verdict = text.lines().last().unwrap();
             assert!(
                 verdict.starts_with("intact, unsigned") && verdict.contains("format 1") == (format == 1),
