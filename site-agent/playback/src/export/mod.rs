@@ -9,6 +9,7 @@
 
 mod choice;
 mod plan;
+mod receipts;
 #[cfg(test)]
 mod recorder_tests;
 mod seams;

@@ -21,6 +21,7 @@ use wire::proto::{FragmentBox, GapCause, Receipt};
 use wire::{TimeRange, UnixMicros};
 
 use super::plan::{FragmentRange, unless_elsewhere};
+use super::receipts::await_receipt;
 use super::{ExportError, ExportGap, ExportPlan};
 
 /// The result of an export.
@@ -280,6 +281,9 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             (Some(segment), None) => self.archive.reader(&piece.ledger, segment).ok(),
             (None, _) => None,
         };
+        if let Some((seq, entry)) = seq.zip(entry.as_ref()) {
+            await_receipt(&self.archive, &piece.ledger, seq, entry);
+        }
         let receipt = match seq.zip(entry.as_ref()) {
             Some((seq, entry)) => match self.plan.others.receipt(&self.archive, &piece.ledger, seq, entry) {
                 Err(ArchiveError::Elsewhere(_)) => self.archive.receipt(&piece.ledger, seq)?,
