@@ -367,7 +367,7 @@ kinds = ["not_recorded", "unknown"]
 events = ["person", "motion"]
 mail = ["guard@example.com"]
 cameras = ["back-door"]
-hours = ["mon-fri 20:00-07:00", "sat-sun"]
+hours = ["except mon-fri 07:00-20:00"]
 time_zone = "Europe/Berlin"
 [[alert]]
 alarms_after_s = 120
@@ -376,7 +376,7 @@ mail = ["supervisor@example.com"]
 sites = ["shop-1"]
 labels = { region = "north" }
 cameras = ["back-door"]
-hours = ["mon-fri 20:00-07:00", "sat-sun"]
+hours = ["except mon-fri 07:00-20:00"]
 time_zone = "Europe/Berlin"
 [[module]]
 name = "people"

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use input::hours::{Period, WrittenHours};
+use input::hours::{Period, WrittenHours, doubts_of_list};
 use jiff::tz::TimeZone;
 use service::config::check::Validator;
 use service::config::values::{Flag, Integer, Number, Text};
@@ -54,6 +54,10 @@ impl EventKeys {
         }
         let time_zone: Option<TimeZone> =
             self.time_zone.and_then(|zone| check.parsed(&key("time_zone"), &zone.0, values::time_zone));
+        let hours: Vec<_> = self.hours.iter().flatten().map(|text| text.0.as_str()).collect();
+        for doubt in doubts_of_list(&hours) {
+            check.doubt(&key("hours"), doubt);
+        }
         // Repeats are one alarm already.
         let usual_pause_s = if alarms_after.is_some() { *PAUSE_S_RANGE.start() } else { PAUSE_S };
         Some(EventFilter {

@@ -128,7 +128,7 @@ fn the_digest_follows_who_is_told_what_and_debugging_shows_no_secret() {
 #[test]
 fn hours_are_read_like_those_of_recording_and_keep_the_form_that_names_a_rule() {
     let hours = |list: &str| {
-        let settings = settings(&format!("{HOOK}events = [\"person\"]\nhours = {list}\n"));
+        let (settings, _) = load(&format!("{HOOK}events = [\"person\"]\nhours = {list}\n")).unwrap();
         settings.rules[0].events.as_ref().unwrap().describe()[2].to_string()
     };
     let released = concat!(
@@ -138,4 +138,18 @@ fn hours_are_read_like_those_of_recording_and_keep_the_form_that_names_a_rule() 
     assert_eq!(hours(r#"["mon-fri 20:00-07:00", "sat-sun"]"#), released);
     assert_eq!(hours(r#"["Sat, Sun; Mon-Fri 20-7"]"#), released);
     assert_eq!(hours(r#"["except Mon-Sat"]"#), hours(r#"["sun"]"#));
+}
+
+#[test]
+fn hours_with_two_meanings_fail_the_check_but_not_the_start() {
+    use service::startup::{StartupProblems, run_all_checks, run_startup_checks};
+
+    let file = std::path::Path::new("hub.toml");
+    let with = |list: &str| load(&format!("{HOOK}events = [\"person\"]\nhours = {list}\n"));
+    let doubtful = r#"["mon-fri 20:00-07:00", "sat-sun"]"#;
+    assert!(run_startup_checks(file, with(doubtful), |_| StartupProblems::default()).is_ok());
+    let refused = run_all_checks(file, with(doubtful), |_| StartupProblems::default()).err().unwrap();
+    assert!(refused[0].message.contains("Mon 00:00-07:00"), "{refused:?}");
+    let clear = with(r#"["except mon-fri 07:00-20:00"]"#);
+    assert!(run_all_checks(file, clear, |_| StartupProblems::default()).is_ok());
 }

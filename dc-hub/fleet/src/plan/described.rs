@@ -79,7 +79,10 @@ pub(super) fn plan_site(
 ) -> Result<Planned, String> {
     let (mut draft, site) = (Draft::new(state, author), Present::of(state, site));
     let place = format!("site {}", site.id);
-    let own = Settings { partner: site.plan().own.partner, ..checked(settings, &place, &mut draft.errors) };
+    let own = Settings {
+        partner: site.plan().own.partner,
+        ..checked(settings, Some(&site.settings()), &place, &mut draft.errors)
+    };
     let mut plan = SitePlan { own, ..site.plan() }.resolved_with(state.fleet().profiles(), &site.labels);
     if site.has_joined() {
         let by_profiles = plan.resolved.clone();
@@ -180,7 +183,12 @@ impl Planner<'_> {
                 errors.add(&place, "it is described twice");
             }
             let labels = checked_labels(&profile.labels, &Labels::new(), &place, errors);
-            named.push(Profile { name, labels, settings: checked(&profile.settings, &place, errors) });
+            let stored = state.fleet().profiles().iter().find(|stored| stored.name == name);
+            named.push(Profile {
+                name,
+                labels,
+                settings: checked(&profile.settings, stored.map(|stored| &stored.settings), &place, errors),
+            });
         }
         self.named = Vec::from_iter(named.iter().map(|Profile { name, labels, settings }| Profile {
             name: name.clone(),
@@ -222,7 +230,10 @@ impl Planner<'_> {
     fn described(&mut self, site: &Present, asked: &FleetSite, place: &str) -> bool {
         let mut labels = checked_labels(&asked.labels, &site.labels, place, &mut self.draft.errors);
         let partner = partners::checked(&site.id, asked.partner.as_ref(), place, &mut self.draft.errors);
-        let own = Settings { partner, ..checked(&asked.settings, place, &mut self.draft.errors) };
+        let own = Settings {
+            partner,
+            ..checked(&asked.settings, Some(&site.settings()), place, &mut self.draft.errors)
+        };
         let camera_networks = asked.camera_networks.as_deref().and_then(|networks| {
             let read = CameraNetworks::read(networks);
             read.map_err(|why| self.draft.errors.add(place, format_args!("camera_networks: {why}"))).ok()

@@ -6,12 +6,15 @@ use access::LabelName;
 use api::cameras::CameraDefinition;
 use api::fleet::FleetSettings;
 use api::retention::RetentionLimit;
-use catalog::CameraSettings;
-use catalog::settings::{FootageSettings, PartnerSettings, StreamSettings, UploadLimit, UploadWindow};
+use catalog::settings::{
+    FootageSettings, PartnerSettings, SiteSettings, StreamSettings, UploadLimit, UploadWindow,
+};
 use catalog::settings_check::RATE_MBIT_RANGE;
+use catalog::{CameraSettings, SiteHours};
 use custody::retention::rules;
 use decide::control::fleet::{Labels, Settings};
 use decide::control::retention::RetentionRule;
+use input::hours::WrittenHours;
 use provision::settings::check_stream_url;
 use serde::Serialize;
 use wire::text::excerpt;
@@ -24,7 +27,14 @@ pub(super) const LABELS_MAX: usize = 16;
 /// Values as people read them, by key.
 pub(super) type Keys = BTreeMap<String, String>;
 
-pub(super) fn checked(asked: &FleetSettings, place: &str, errors: &mut Errors) -> Settings {
+/// `stored` are the settings that the site or profile has now.
+pub(super) fn checked(
+    asked: &FleetSettings,
+    stored: Option<&Settings>,
+    place: &str,
+    errors: &mut Errors,
+) -> Settings {
+    check_hours(&asked.site, stored.map(|stored| &stored.site), place, errors);
     for (key, what) in asked.site.check() {
         errors.add(place, format_args!("{key} {what}"));
     }
@@ -50,6 +60,28 @@ pub(super) fn checked(asked: &FleetSettings, place: &str, errors: &mut Errors) -
     let mut site = asked.site.with_portable_hours();
     site.cameras.retain(|_, camera| *camera != FootageSettings::default());
     Settings { site, hub, priority: asked.priority, uplink_mbit: asked.uplink_mbit, partner: None }
+}
+
+/// Refuses hours with two meanings. Those that are `stored` already pass, or nothing else could be changed beside them.
+pub(super) fn check_hours(
+    asked: &SiteSettings,
+    stored: Option<&SiteSettings>,
+    place: &str,
+    errors: &mut Errors,
+) {
+    let stored = stored.map(SiteHours::of).unwrap_or_default();
+    let cameras =
+        asked.cameras.iter().take(catalog::CAMERAS_MAX).map(|(id, camera)| (Some(id.as_str()), camera));
+    for (camera, footage) in [(None, &asked.footage)].into_iter().chain(cameras) {
+        let Some(hours) = footage.hours.as_deref().filter(|hours| *hours != stored.of_camera(camera)) else {
+            continue;
+        };
+        let prefix = camera.map(|id| format!("cameras.{}.", excerpt(id))).unwrap_or_default();
+        // A text that can't be read is named by `checked`.
+        for doubt in WrittenHours::read(hours).into_iter().flat_map(|written| written.doubts) {
+            errors.add(place, format_args!("{prefix}hours {doubt}"));
+        }
+    }
 }
 
 pub(super) fn shown(settings: &Settings) -> FleetSettings {

@@ -4,9 +4,9 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use input::hours::WrittenHours;
+use input::hours::doubts_of_list;
+use input::secret;
 use input::url::has_password_parameter;
-use input::{Noted, secret};
 use retention::plan::RetentionPolicy;
 use serde::Deserialize;
 use service::config::check::{EnumSetting, Validator};
@@ -178,15 +178,15 @@ fn camera(
     if onvif_events && section.onvif.is_none() {
         check.problem(&format!("{path}.onvif_events"), NEEDS_ONVIF);
     }
-    // The caller puts the site's zone in.
-    let read_hours = |text: &str| {
-        let value = Schedule::read(text, jiff::tz::TimeZone::UTC)?;
-        WrittenHours::read(text).map(|written| Noted { value, notes: written.doubts })
-    };
-    let schedule = section
-        .hours
-        .as_ref()
-        .and_then(|hours| check.noted(&format!("{path}.hours"), &hours.0, read_hours)?);
+    let schedule = section.hours.as_ref().and_then(|hours| {
+        let key = format!("{path}.hours");
+        // The caller puts the site's zone in.
+        let schedule = check.parsed(&key, &hours.0, |text| Schedule::read(text, jiff::tz::TimeZone::UTC))?;
+        for doubt in doubts_of_list(&[&hours.0]) {
+            check.doubt(&key, doubt);
+        }
+        schedule
+    });
     let card = check.flag(section.card, section.onvif.is_some() && !single_session);
     if card && section.onvif.is_none() {
         check.problem(&format!("{path}.card"), NEEDS_ONVIF);

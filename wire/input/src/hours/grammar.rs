@@ -1,11 +1,10 @@
 //! The grammar of hours: rules of days and times, with `except` before them to mean the rest of the week.
 
-use super::period::{Period, minute_of_day, spell_times};
+use super::doubts::{self, Clock};
+use super::period::{Period, minute_of_day};
 use crate::{pasted, time};
 
 const DAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
-const HOUR: u16 = 60;
-const NOON: u16 = 12 * HOUR;
 
 /// What a text says.
 #[derive(Default)]
@@ -15,14 +14,8 @@ pub(super) struct Parsed {
     /// Whether the text has a form that is written out before it is stored. Every form that is added must set this.
     pub(super) is_newer_spelling: bool,
     pub(super) doubts: Vec<String>,
-}
-
-/// One end of a time such as `8-18`.
-struct Clock {
-    minute: u16,
-    /// Whether it is an hour and nothing else.
-    is_bare: bool,
-    has_am_or_pm: bool,
+    /// The days that are named without a time.
+    whole_days: [bool; 7],
 }
 
 impl Parsed {
@@ -40,6 +33,7 @@ impl Parsed {
             parsed.is_newer_spelling |= rules.len() > 1;
             rules.into_iter().try_for_each(|rule| parsed.add_rule(rule))?;
         }
+        parsed.doubts.extend(doubts::of_mornings(&parsed.periods, parsed.whole_days, parsed.is_inverse));
         Ok(parsed)
     }
 
@@ -50,9 +44,15 @@ impl Parsed {
         }
         let (days, times) = rule.split_at(rule.find(is_digit).unwrap_or(rule.len()));
         let days = self.read_days(days.trim_end_matches([' ', ':', ',']))?;
+        if times.is_empty() {
+            self.whole_days = std::array::from_fn(|day| self.whole_days[day] || days[day]);
+        }
+        let mut earlier = None;
         for times in if times.is_empty() { "0:00-24:00" } else { times }.split(',') {
-            let (from, to) = self.read_times(times.trim())?;
-            self.periods.push(Period { days, from, to });
+            let (from, to) = self.read_times(times.trim(), earlier)?;
+            let period = Period { days, from, to };
+            self.periods.push(period);
+            earlier = Some(period);
         }
         Ok(())
     }
@@ -76,8 +76,8 @@ impl Parsed {
         Ok(days)
     }
 
-    /// Returns the minutes of the day at which the time begins and ends.
-    fn read_times(&mut self, text: &str) -> Result<(u16, u16), String> {
+    /// Returns the minutes of the day at which the time begins and ends. `earlier` stands before it in the same rule.
+    fn read_times(&mut self, text: &str, earlier: Option<Period>) -> Result<(u16, u16), String> {
         let no_times = || format!("has `{text}`, which isn't from one time of day to another");
         let (start, end) = text.split_once('-').ok_or_else(no_times)?;
         let from = self.read_clock(start.trim()).ok_or_else(no_times)?;
@@ -87,18 +87,13 @@ impl Parsed {
         if (from.is_bare && to.has_am_or_pm) || (from.has_am_or_pm && to.is_bare) {
             return Err(format!("has `{text}`, which needs am or pm at both ends"));
         }
-        let may_mean_afternoon = !to.has_am_or_pm
-            && (HOUR..NOON).contains(&to.minute)
-            && (to.minute..NOON + HOUR).contains(&from.minute);
-        if may_mean_afternoon {
-            let afternoon = spell_times(from.minute, to.minute + NOON);
-            if to.is_bare {
-                let morning = spell_times(from.minute, to.minute);
-                return Err(format!("has `{text}`, which may mean {afternoon} or {morning}"));
+        if let Some(meanings) = doubts::of_times(&from, &to, earlier) {
+            let doubt = format!("has `{text}`, which may mean {meanings}");
+            // No release has stored a text such as `9-5`.
+            if to.is_bare && to.minute <= from.minute {
+                return Err(doubt);
             }
-            self.doubts.push(format!(
-                "has `{text}`, which lasts until the next morning (to end on the same day, write {afternoon})"
-            ));
+            self.doubts.push(format!("{doubt}: write one of these"));
         }
         Ok((from.minute, to.minute))
     }

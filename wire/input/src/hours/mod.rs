@@ -1,5 +1,6 @@
-//! Hours of the week, as people write them: `Mon-Fri 18:00-08:00; Sat, Sun`.
+//! Hours of the week, as people write them: `except Mon-Fri 08:00-18:00`.
 
+mod doubts;
 mod grammar;
 mod period;
 #[cfg(test)]
@@ -11,7 +12,7 @@ use jiff::civil::DateTime;
 
 use grammar::Parsed;
 pub use period::Period;
-use period::{DAY, WEEK, minute_of_week};
+use period::{DAY, Spelling, WEEK, joined, minute_of_week};
 
 const BYTES_MAX: usize = 200;
 const EXAMPLE: &str = "write, for example, \"18:00-08:00; Sat, Sun\" or \"except Mon-Fri 08:00-18:00\"";
@@ -28,7 +29,8 @@ pub struct WrittenHours {
     pub periods: Vec<Period>,
     /// The text to store and send. It is the typed one, unless that has a short form such as `8-18`, which is written out.
     pub portable: String,
-    /// Remarks on what the writer may not have meant. Each continues a sentence about the key.
+    /// Why the text may mean other hours, with the spellings that leave no doubt. Each continues a sentence about the key.
+    /// New input with a doubt is refused, while hours that are stored keep their meaning.
     pub doubts: Vec<String>,
 }
 
@@ -38,7 +40,7 @@ impl WrittenHours {
         if typed.len() > BYTES_MAX {
             return Err(format!("is longer than {BYTES_MAX} bytes"));
         }
-        let Parsed { periods, is_inverse, is_newer_spelling, doubts } =
+        let Parsed { periods, is_inverse, is_newer_spelling, doubts, .. } =
             Parsed::of(typed).map_err(|why| format!("{why}; {EXAMPLE}"))?;
         let named = joined(&periods);
         let hours = Hours(if is_inverse && !named.is_empty() { rest_of_week(&named) } else { named });
@@ -46,7 +48,7 @@ impl WrittenHours {
             return Err(format!("has no hour at all; {EXAMPLE}"));
         }
         let portable = match is_newer_spelling {
-            true => format!("{}{}", if is_inverse { "except " } else { "" }, period::spell(&periods)),
+            true => respelt(&periods, is_inverse, doubts.is_empty()),
             false => typed.to_owned(),
         };
         if portable.len() > BYTES_MAX {
@@ -55,6 +57,30 @@ impl WrittenHours {
         let periods = if is_inverse { hours.day_by_day() } else { periods };
         Ok(Self { hours, periods, portable, doubts })
     }
+
+    /// Reads hours that somebody has just entered, and refuses those that are in doubt.
+    pub fn read_entered(typed: &str) -> Result<Self, String> {
+        let written = Self::read(typed)?;
+        if written.doubts.is_empty() { Ok(written) } else { Err(written.doubts.join("; it also ")) }
+    }
+}
+
+/// Returns the doubts about texts whose hours count together.
+pub fn doubts_of_list(texts: &[&str]) -> Vec<String> {
+    let is_inverse = |text: &&str| Parsed::of(text).is_ok_and(|parsed| parsed.is_inverse);
+    let (inverse, named): (Vec<&str>, Vec<&str>) = texts.iter().copied().partition(is_inverse);
+    let named = named.join(";");
+    let parsed = inverse.into_iter().chain([named.as_str()]).filter_map(|text| Parsed::of(text).ok());
+    parsed.flat_map(|parsed| parsed.doubts).collect()
+}
+
+/// Writes periods out. A text that `was_clear` stays so, since it is read again wherever it is sent.
+fn respelt(periods: &[Period], is_inverse: bool, was_clear: bool) -> String {
+    let except = if is_inverse { "except " } else { "" };
+    let [usual, explicit] = [Spelling::Usual, Spelling::Explicit]
+        .map(|spelling| format!("{except}{}", period::spell(periods, spelling)));
+    let needs_explicit = was_clear && !doubts_of_list(&[&usual]).is_empty();
+    if needs_explicit && explicit.len() <= BYTES_MAX { explicit } else { usual }
 }
 
 impl Hours {
@@ -102,20 +128,6 @@ impl Hours {
         };
         self.0.iter().flat_map(|range| (0..7).filter_map(move |day| on_day(range, day))).collect()
     }
-}
-
-/// Returns the minutes of the periods, in order and apart from each other.
-fn joined(periods: &[Period]) -> Vec<Range<u16>> {
-    let mut ranges: Vec<_> = periods.iter().flat_map(|period| period.ranges()).collect();
-    ranges.sort_by_key(|range| range.start);
-    ranges.dedup_by(|next, before| {
-        let touches = next.start <= before.end;
-        if touches {
-            before.end = before.end.max(next.end);
-        }
-        touches
-    });
-    ranges
 }
 
 fn rest_of_week(ranges: &[Range<u16>]) -> Vec<Range<u16>> {

@@ -4,7 +4,9 @@ use std::ops::Range;
 
 use jiff::civil::{DateTime, Time};
 
-pub(super) const DAY: u16 = 24 * 60;
+pub(super) const HOUR: u16 = 60;
+pub(super) const NOON: u16 = 12 * HOUR;
+pub(super) const DAY: u16 = 24 * HOUR;
 pub(super) const WEEK: u16 = 7 * DAY;
 const SHORT_NAMES: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 
@@ -50,25 +52,55 @@ impl Period {
     }
 }
 
-/// Writes periods in the portable spelling.
-pub(super) fn spell(periods: &[Period]) -> String {
+/// Returns the minutes of the periods, in order and apart from each other.
+pub(super) fn joined(periods: &[Period]) -> Vec<Range<u16>> {
+    let mut ranges: Vec<_> = periods.iter().flat_map(|period| period.ranges()).collect();
+    ranges.sort_by_key(|range| range.start);
+    ranges.dedup_by(|next, before| {
+        let touches = next.start <= before.end;
+        if touches {
+            before.end = before.end.max(next.end);
+        }
+        touches
+    });
+    ranges
+}
+
+/// The two portable ways to write periods.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Spelling {
+    Usual,
+    /// Whole days get their times, and times before 13:00 get am or pm, so that nothing is in doubt.
+    Explicit,
+}
+
+/// Writes periods in a portable spelling.
+pub(super) fn spell(periods: &[Period], spelling: Spelling) -> String {
     let periods: Vec<_> = periods.iter().flat_map(|period| period.without_equal_ends()).collect();
     let rule = |alike: &[Period]| {
         let days = alike[0].days;
-        let times: Vec<_> = alike.iter().map(|period| spell_times(period.from, period.to)).collect();
+        let times: Vec<_> =
+            alike.iter().map(|period| spell_times(period.from, period.to, spelling)).collect();
         let is_all_day = alike.iter().any(|period| period.from == period.to);
         match (days == [true; 7], is_all_day) {
             (true, true) => "always".to_owned(),
             (true, false) => times.join(", "),
-            (false, true) => spell_days(days),
-            (false, false) => format!("{} {}", spell_days(days), times.join(", ")),
+            (false, true) if spelling == Spelling::Usual => spell_days(days),
+            (false, _) => format!("{} {}", spell_days(days), times.join(", ")),
         }
     };
     periods.chunk_by(|one, next| one.days == next.days).map(rule).collect::<Vec<_>>().join("; ")
 }
 
-/// Writes two minutes of the day as `08:00-18:00`.
-pub(super) fn spell_times(from: u16, to: u16) -> String {
+/// Writes two minutes of the day as `08:00-18:00`, or as `9:00am-5:00am`.
+pub(super) fn spell_times(from: u16, to: u16, spelling: Spelling) -> String {
+    if spelling == Spelling::Explicit && [from, to].iter().all(|minute| (HOUR..NOON + HOUR).contains(minute))
+    {
+        let half = |minute: u16| if minute < NOON { "am" } else { "pm" };
+        return [from, to]
+            .map(|minute| format!("{}:{:02}{}", minute / 60, minute % 60, half(minute)))
+            .join("-");
+    }
     let to = if to == 0 { DAY } else { to };
     format!("{:02}:{:02}-{:02}:{:02}", from / 60, from % 60, to / 60, to % 60)
 }

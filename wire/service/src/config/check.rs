@@ -87,6 +87,13 @@ impl Validator {
         }
     }
 
+    /// Records that a value has two meanings. It keeps the one that it has had, so that the daemon starts, and `check` fails.
+    pub fn doubt(&mut self, key: &str, message: impl Into<String>) {
+        if self.warnings.len() < PROBLEMS_MAX {
+            self.warnings.push(ConfigProblem { is_doubt: true, ..self.source.problem(key, message) });
+        }
+    }
+
     /// Records that a file with a certificate or a secret can't be used, which can happen to a valid configuration.
     pub fn unusable_file(&mut self, key: &str, message: impl Into<String>) {
         match &mut self.unusable_files {

@@ -63,7 +63,12 @@ pub fn load<T: DeserializeOwned>(
                 values.insert(path.clone(), value);
                 source.variables.push((path, name));
             }
-            Err(message) => problems.push(ConfigProblem { file: "environment".into(), key: name, message }),
+            Err(message) => problems.push(ConfigProblem {
+                file: "environment".into(),
+                key: name,
+                message,
+                is_doubt: false,
+            }),
         }
     }
     let overlaid = Config::builder()

@@ -18,6 +18,9 @@ pub struct ConfigProblem {
     pub key: String,
     /// What is wrong, and what to do.
     pub message: String,
+    /// Whether this is a warning of a value with two meanings. `check` refuses that, but a daemon still starts.
+    #[serde(skip)]
+    pub is_doubt: bool,
 }
 
 impl ConfigProblem {
@@ -25,8 +28,8 @@ impl ConfigProblem {
     pub fn with_key(file: &Path, key: &str, message: String) -> Self {
         let variable = PREFIX.to_owned() + &key.replace('.', "__").to_uppercase();
         match std::env::var_os(&variable) {
-            Some(_) => Self { file: "environment".into(), key: variable, message },
-            None => Self { file: file.to_owned(), key: key.to_owned(), message },
+            Some(_) => Self { file: "environment".into(), key: variable, message, is_doubt: false },
+            None => Self { file: file.to_owned(), key: key.to_owned(), message, is_doubt: false },
         }
     }
 
@@ -39,7 +42,7 @@ impl ConfigProblem {
 
 impl fmt::Display for ConfigProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { file, key, message } = self;
+        let Self { file, key, message, .. } = self;
         if key.is_empty() {
             write!(f, "{}: {message}", file.display())
         } else {

@@ -22,9 +22,9 @@ impl ValueOrigins {
         };
         match self.variables.iter().find(|(path, _)| under(path)) {
             Some((_, variable)) => {
-                ConfigProblem { file: "environment".into(), key: variable.clone(), message }
+                ConfigProblem { file: "environment".into(), key: variable.clone(), message, is_doubt: false }
             }
-            None => ConfigProblem { file: self.file.clone(), key: key.to_owned(), message },
+            None => ConfigProblem { file: self.file.clone(), key: key.to_owned(), message, is_doubt: false },
         }
     }
 

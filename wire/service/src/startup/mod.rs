@@ -46,7 +46,7 @@ pub fn run_startup_checks<T>(
     if fatal.is_empty() { Ok((config, warnings)) } else { Err(problems(file, fatal)) }
 }
 
-/// For `check`: everything that doesn't work is a problem.
+/// For `check`: everything that doesn't work, or has two meanings, is a problem.
 pub fn run_all_checks<T>(
     file: &Path,
     outcome: ValidationResult<T>,
@@ -56,7 +56,9 @@ pub fn run_all_checks<T>(
     let StartupProblems { mut fatal, impaired, upcoming } = check_machine(&config);
     fatal.extend(impaired);
     warnings.extend(problems(file, upcoming));
-    if fatal.is_empty() { Ok((config, warnings)) } else { Err(problems(file, fatal)) }
+    let mut found = problems(file, fatal);
+    found.extend(warnings.iter().filter(|warning| warning.is_doubt).cloned());
+    if found.is_empty() { Ok((config, warnings)) } else { Err(found) }
 }
 
 fn problems(file: &Path, found: Vec<(&'static str, String)>) -> Vec<ConfigProblem> {

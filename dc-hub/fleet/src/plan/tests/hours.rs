@@ -25,19 +25,17 @@ fn hours_are_stored_as_earlier_nodes_and_sites_read_them() {
 }
 
 #[test]
-fn a_plan_counts_changed_hours_and_points_out_a_day_that_ends_the_next_morning() {
+fn a_plan_counts_changed_hours() {
     let mut hub = Hub::default();
-    let slip = shop("except Mon-Sat 9:00-5:00", "Sun");
-    let said = notes(&hub, &slip);
+    let short = shop("except Mon-Sat 9am-5am", "Sun");
     assert_eq!(
-        said[..2],
+        notes(&hub, &short),
         [
             "each of these records 24 of 168 hours a week: a/till",
             "each of these records 48 of 168 hours a week: a"
         ]
     );
-    assert!(said[2].contains("`9:00-5:00`, which lasts until the next morning") && said.len() == 3);
-    hub.apply(&slip);
+    hub.apply(&short);
     let mended = notes(&hub, &shop("except Mon-Sat 9:00-17:00", "Sun"));
     assert_eq!(mended, ["each of these records 120 of 168 hours a week: a"]);
 
@@ -45,6 +43,23 @@ fn a_plan_counts_changed_hours_and_points_out_a_day_that_ends_the_next_morning()
     let profile = json!({ "name": "nights", "labels": { "open": "late" }, "settings": settings });
     let unused = notes(&hub, &json!({ "fleet": { "profiles": [profile] } }));
     assert_eq!(unused, ["each of these records 56 of 168 hours a week: profile nights"]);
+}
+
+#[test]
+fn hours_with_two_meanings_are_refused_unless_they_are_stored_already() {
+    let hub = Hub::default();
+    let refusal = hub.plan(&shop("except 9:00-5:00", "Mon-Fri 18-8, Sat, Sun")).err().unwrap();
+    assert!(refusal.contains(": hours has `9:00-5:00`, which may mean 09:00-17:00 or"), "{refusal}");
+    assert!(refusal.contains("cameras.till.hours doesn't name Mon 00:00-08:00"), "{refusal}");
+
+    let settings = json!({ "footage": { "hours": "except 9:00-5:00" } });
+    let profile = json!({ "name": "all", "settings": { "site": settings } });
+    assert!(hub.plan(&json!({ "fleet": { "profiles": [profile] } })).is_err());
+
+    let stored: catalog::settings::SiteSettings = serde_json::from_value(settings).unwrap();
+    let mut errors = crate::plan::findings::Errors::default();
+    crate::plan::settings::check_hours(&stored, Some(&stored), "site a", &mut errors);
+    assert!(errors.is_empty());
 }
 
 /// Applies a description of site `a`, and returns whether its hours wait.

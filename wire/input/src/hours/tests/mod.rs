@@ -47,7 +47,7 @@ fn a_mistake_is_named() {
         ("8.5-18", "`8.5-18`"),
         ("Mon 18:00", "`18:00`"),
         ("8:00-18:00, Mon-Fri", "days after a time"),
-        ("Mon-Fri 9-5", "09:00-17:00 or 09:00-05:00"),
+        ("Mon-Fri 9-5", "09:00-17:00 or 9:00am-5:00am"),
         ("1-5pm", "am or pm at both ends"),
         ("mo 1-2; tu 1-2; ".repeat(12).as_str(), "HH:MM"),
     ] {
@@ -66,6 +66,8 @@ fn a_short_spelling_is_passed_on_in_the_portable_one() {
         ("Sun 8:00-8:00", "Sun 08:00-24:00; Mon 00:00-08:00"),
         ("Sun 24:00-6:00", "Sun 00:00-06:00"),
         ("su 8am – 6pm", "su 8am – 6pm"),
+        ("Mon-Fri 18-8, Sat-Sun 0-24", "Mon-Fri 18:00-08:00; Sat-Sun 00:00-24:00"),
+        ("Sat 9am-5am, Sun 14-18", "Sat 9:00am-5:00am; Sun 14:00-18:00"),
     ] {
         assert_eq!(WrittenHours::read(typed).unwrap().portable, portable);
     }
@@ -81,11 +83,12 @@ fn the_portable_spelling_means_the_same_hours_and_is_not_respelt() {
     let mut respelt = 0;
     for pattern in ["@", "except @", "@; Thu", "@, Thu 9:00-14:00", "@, 20:00-21:00"] {
         for typed in rules.iter().map(|rule| pattern.replace('@', rule)) {
-            let Ok(WrittenHours { hours, periods, portable, .. }) = WrittenHours::read(&typed) else {
+            let Ok(WrittenHours { hours, periods, portable, doubts }) = WrittenHours::read(&typed) else {
                 continue;
             };
             let again = WrittenHours::read(&portable).unwrap();
             assert_eq!((&again.hours, &again.portable), (&hours, &portable), "`{typed}`");
+            assert!(again.doubts.is_empty() || !doubts.is_empty(), "`{typed}` as `{portable}`");
             assert_eq!(joined(&periods), hours.0, "{typed}");
             respelt += usize::from(portable != typed);
         }
@@ -94,15 +97,49 @@ fn the_portable_spelling_means_the_same_hours_and_is_not_respelt() {
 }
 
 #[test]
-fn a_day_that_lasts_until_the_next_morning_is_pointed_out_and_a_night_is_not() {
-    let written = WrittenHours::read("except Mon-Sat 9:00-5:00").unwrap();
-    assert_eq!(written.hours.share_of_week(), "48 of 168 hours a week");
-    assert_eq!(
-        written.doubts,
-        ["has `9:00-5:00`, which lasts until the next morning (to end on the same day, write 09:00-17:00)"]
-    );
-    for text in ["18:00-08:00", "9am-5am", "9:00-0:00", "9:00-11:00"] {
-        assert!(WrittenHours::read(text).unwrap().doubts.is_empty(), "{text}");
+fn hours_with_two_meanings_are_refused_with_both_spellings_and_keep_their_meaning_where_they_are_stored() {
+    for (text, other, same, share) in [
+        ("9:00-5:00", "09:00-17:00", "9:00am-5:00am", 140),
+        ("12:00-10:00", "12:00-22:00", "12:00pm-10:00am", 154),
+        ("1:00-5:00pm", "13:00-17:00", "01:00-17:00", 112),
+        (
+            "Mon-Fri 18:00-08:00; Sat, Sun",
+            "Mon-Fri 18:00-08:00; Sat-Sun; Mon 00:00-08:00",
+            "Mon-Fri 18:00-08:00; Sat-Sun 00:00-24:00",
+            110,
+        ),
+    ] {
+        let refusal = WrittenHours::read_entered(text).unwrap_err();
+        assert!(refusal.contains(other) && refusal.contains(same), "{refusal}");
+        let stored = Hours::read(text).unwrap();
+        assert_eq!(stored.share_of_week(), format!("{share} of 168 hours a week"));
+        assert_eq!(WrittenHours::read_entered(same).unwrap().hours, stored);
+        assert_ne!(WrittenHours::read_entered(other).unwrap().hours, stored);
+    }
+    assert!(WrittenHours::read_entered("9-12, 1-5").unwrap_err().contains("13:00-17:00 or 1:00am-5:00am"));
+}
+
+#[test]
+fn a_night_and_a_morning_are_in_no_doubt() {
+    for text in [
+        "18:00-08:00",
+        "18:00-08:00; Sat, Sun",
+        "9am-5am",
+        "9:00-0:00",
+        "9:00-11:00",
+        "1-5, 9-12",
+        "22-24, 1-5",
+    ] {
+        assert!(WrittenHours::read_entered(text).is_ok(), "{text}");
     }
     assert_eq!(Hours::read("except Mon 3:00-3:01").unwrap().share_of_week(), "167.9 of 168 hours a week");
+}
+
+#[test]
+fn the_texts_of_a_list_are_judged_together() {
+    assert!(
+        doubts_of_list(&["mon-fri 20:00-07:00", "sat-sun"])[0].starts_with("doesn't name Mon 00:00-07:00")
+    );
+    assert!(doubts_of_list(&["mon-fri 20:00-07:00", "sat-sun", "mon 0:00-7:00"]).is_empty());
+    assert_eq!(doubts_of_list(&["sun", "except 9:00-5:00"]).len(), 1);
 }
