@@ -1,11 +1,12 @@
 //! Reads what people type, paste and save. Every command, configuration key and API parameter uses these readers, and
 //! `docs/guide/input.md` lists their forms.
 //!
-//! A reader doesn't guess: it refuses what has two meanings, and names the cause. If a release has accepted such a
-//! spelling, it keeps its meaning and gets a note. No error or note repeats a password.
+//! A reader doesn't guess: it refuses what has two meanings, and spells each of them. Only where a daemon has stored such a
+//! spelling does it keep its meaning. No error or note repeats a password.
 
 pub mod address;
 pub mod address_range;
+pub mod amount;
 pub mod crypto;
 pub mod duration;
 pub mod file;

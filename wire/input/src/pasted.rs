@@ -14,7 +14,7 @@ pub(crate) fn is_blank(character: char) -> bool {
     character.is_whitespace() || is_invisible(character)
 }
 
-pub(crate) fn is_quoted(text: &str) -> bool {
+pub fn is_quoted(text: &str) -> bool {
     text.strip_prefix(QUOTES).is_some_and(|rest| rest.ends_with(QUOTES))
 }
 

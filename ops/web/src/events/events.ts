@@ -49,11 +49,16 @@ export function listEvents(filter: EventFilter): Promise<Schemas['EventPage']> {
   return ok(api.GET('/events', { params: { query } }));
 }
 
-/** A comma, a space or `and` separates only where another condition follows, so `total > 50,5` and `name = Anna M` stay whole. */
+/**
+ * A comma, a space or `and` separates only where another condition follows, so `total > 50,5` and `name = Anna M` stay whole.
+ * So does `a=7 or a=8`, which the server refuses.
+ */
 export function splitConditions(typed: string): string[] {
   const parts = typed
     .trim()
-    .split(/(?<=[<>=≠≤≥]\s*[^\s<>=].*)(?:\s+and\s+|\s*[,;&]\s*|\s+)(?=[\p{L}_][\p{L}\p{N}_-]*\s*[<>=!≠≤≥])/iu);
+    .split(
+      /(?<=[<>=≠≤≥]\s*[^\s<>=].*)(?<![^\s<>=≠≤≥]\s+(?:or|\|+)\s*)(?:\s+and\s+|\s*[,;&]\s*|\s+)(?=[\p{L}_][\p{L}\p{N}_-]*\s*[<>=!≠≤≥])/iu,
+    );
   return parts.map((part) => part.replace(/[,;]$/, '')).filter(Boolean);
 }
 

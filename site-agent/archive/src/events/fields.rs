@@ -1,6 +1,6 @@
 //! The rows with the fields of events. They stand apart from the events' own rows, which earlier releases must be able to read.
 
-use api::events::{Condition, FieldValue, Fields, number_in};
+use api::events::{Condition, FieldValue, Fields, amounts_in};
 
 use super::row::Reader;
 
@@ -63,10 +63,18 @@ struct FieldRange<'a> {
     most: f64,
 }
 
+/// The first range of a row whose numbers include amounts such as `60,00 €`. The numbers of a row without it can't rule out
+/// a match.
+const WITH_AMOUNTS: FieldRange<'static> = FieldRange { kind: "", name: "", least: 0.0, most: 0.0 };
+
 impl<'a> FieldRanges<'a> {
     pub(crate) fn add(&mut self, kind: &'a str, row: FieldRow<'a>) {
+        if self.0.is_empty() {
+            self.0.push(WITH_AMOUNTS);
+        }
         for Field { name, value, .. } in row.each() {
-            let (least, most) = number_in(value).map_or((f64::INFINITY, f64::NEG_INFINITY), |one| (one, one));
+            let (least, most) = amounts_in(value)
+                .map_or((f64::INFINITY, f64::NEG_INFINITY), |[one, other]| (one.min(other), one.max(other)));
             if let Some(known) = self.0.iter_mut().find(|known| (known.kind, known.name) == (kind, name)) {
                 (known.least, known.most) = (known.least.min(least), known.most.max(most));
             } else if self.0.len() <= RANGES_MAX {
@@ -77,11 +85,12 @@ impl<'a> FieldRanges<'a> {
 
     /// No `kinds` stand for all.
     pub(crate) fn may_meet(&self, kinds: &[String], conditions: &[Condition]) -> bool {
+        let has_amounts = self.0.first().is_some_and(|first| first.name == WITH_AMOUNTS.name);
         let may_be_met = |condition: &Condition| {
             self.0.iter().any(|range| {
                 range.name == condition.field
                     && (kinds.is_empty() || kinds.iter().any(|kind| kind == range.kind))
-                    && condition.may_be_met_within(range.least, range.most)
+                    && (!has_amounts || condition.may_be_met_within(range.least, range.most))
             })
         };
         self.0.len() > RANGES_MAX || conditions.iter().all(may_be_met)
@@ -112,4 +121,26 @@ impl<'a> FieldRanges<'a> {
 fn put_name(bytes: &mut Vec<u8>, name: &str) {
     bytes.push(name.len() as u8);
     bytes.extend(name.as_bytes());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_hour_is_skipped_only_if_none_of_its_amounts_can_match() {
+        let may_meet =
+            |ranges: &FieldRanges<'_>, condition: &str| ranges.may_meet(&[], &[condition.parse().unwrap()]);
+        let row =
+            FieldRow::encode(&Fields::from([("total".to_owned(), FieldValue::Text("60,00 €".to_owned()))]));
+        let mut ranges = FieldRanges::default();
+        ranges.add("sale", FieldRow(&row));
+        assert!(may_meet(&ranges, "total>50") && !may_meet(&ranges, "total>60"));
+
+        // Release 0.6.0 wrote this for an hour with the totals 5 and `60,00 €`.
+        let mut ranges = FieldRanges(vec![FieldRange { kind: "sale", name: "total", least: 5.0, most: 5.0 }]);
+        assert!(may_meet(&ranges, "total>50") && !may_meet(&ranges, "cashier=7"));
+        ranges.add("sale", FieldRow(&row));
+        assert!(may_meet(&ranges, "total>60"));
+    }
 }

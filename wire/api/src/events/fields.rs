@@ -61,6 +61,37 @@ pub fn number_in(text: &str) -> Option<f64> {
     }
 }
 
+/// Returns the number that a field's value spells, also as `60,00 €` or `1,234.50`, in both of its readings. They differ
+/// only for a text such as `1,234`.
+pub fn amounts_in(value: &str) -> Option<[f64; 2]> {
+    if let Some(number) = number_in(value) {
+        return Some([number; 2]);
+    }
+    if !value.bytes().any(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let [point, comma] = input::amount::readings(value).map(|reading| number_in(&reading?));
+    Some([point.or(comma)?, comma.or(point)?])
+}
+
+/// Returns both spellings of a number whose mark may stand before thousands or before a fraction.
+fn both_meanings(value: &str) -> Option<String> {
+    let differing = |text: &str| match input::amount::readings(text) {
+        [Some(point), Some(comma)] if point != comma => Some([point, comma]),
+        _ => None,
+    };
+    let spell = |reading: String| {
+        let short = FieldValue::of_text(&reading).to_string();
+        if differing(&short).is_some() { format!("{short}0") } else { short }
+    };
+    Some(differing(value)?.map(spell).join(" or "))
+}
+
+/// Whether a value reads like `7 or 8`.
+fn has_alternatives(value: &str) -> bool {
+    value.contains('|') || (value.contains(' ') && value.split(' ').any(|word| word == "or"))
+}
+
 /// A field's name as people type it: `Total (EUR)` is `total_eur`.
 pub fn read_field_name(typed: &str) -> Result<String, String> {
     let small = typed.to_lowercase();
@@ -130,11 +161,11 @@ impl Condition {
         self.accepts(Ordering::Less) && self.accepts(Ordering::Greater)
     }
 
-    /// `value` is that of its field.
+    /// `value` is that of its field. An amount with two readings meets it if either does, so that no search misses it.
     pub fn is_met_by(&self, value: &str) -> bool {
         let is_same_text = || value.chars().flat_map(char::to_lowercase).eq(self.value.chars());
-        match self.number.map(|wanted| number_in(value)?.partial_cmp(&wanted)) {
-            Some(Some(order)) => self.accepts(order),
+        match self.number.map(|wanted| Some(amounts_in(value)?.map(|amount| amount.partial_cmp(&wanted)))) {
+            Some(Some(orders)) => orders.into_iter().flatten().any(|order| self.accepts(order)),
             None if is_same_text() => self.accepts(Ordering::Equal),
             _ => self.accepts_any_other(),
         }
@@ -164,12 +195,22 @@ impl FromStr for Condition {
         let text = input::pasted::trim(typed).replace('≥', ">=").replace('≤', "<=").replace('≠', "!=");
         let (field, rest) = text.split_at(text.find(['<', '>', '=', '!']).ok_or_else(form)?);
         let sign = SIGNS.iter().position(|(sign, _)| rest.starts_with(sign)).ok_or_else(form)?;
-        let value = input::pasted::trim(&rest[SIGNS[sign].0.len()..]);
-        let value: String = value.chars().flat_map(char::to_lowercase).collect();
+        let written = rest[SIGNS[sign].0.len()..].trim();
+        let value: String = input::pasted::trim(written).chars().flat_map(char::to_lowercase).collect();
+        if has_alternatives(&value) && !input::pasted::is_quoted(written) {
+            return Err(refused(
+                "a search has no `or`, so search for each value in turn, or put a text in quotes",
+            ));
+        }
         if value.is_empty() || value.len() > FIELD_TEXT_BYTES_MAX || value.contains(['<', '>', '=']) {
             return Err(form());
         }
-        let number = number_in(value.trim_matches(['$', '€', '£', '¥', ' ']));
+        if let Some(spellings) = both_meanings(&value) {
+            return Err(refused(&format!(
+                "its number may have thousands or a fraction, so write {spellings}"
+            )));
+        }
+        let number = amounts_in(&value).map(|[number, _]| number);
         let condition = Self { field: read_field_name(field)?, sign, value, number };
         match number.is_none() && condition.accepts(Ordering::Less) != condition.accepts(Ordering::Greater) {
             true => Err(refused("only a number such as 50 or 1200.5 can be greater or less")),
@@ -181,7 +222,8 @@ impl FromStr for Condition {
 impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Reading takes one pair of quotes away, so a value that has its own needs another.
-        let quote = if input::pasted::trim(&self.value) == self.value { "" } else { "\"" };
+        let is_plain = input::pasted::trim(&self.value) == self.value && !has_alternatives(&self.value);
+        let quote = if is_plain { "" } else { "\"" };
         write!(f, "{}{}{quote}{}{quote}", self.field, SIGNS[self.sign].0, self.value)
     }
 }
@@ -207,7 +249,17 @@ mod tests {
     #[test]
     fn numbers_are_compared_as_numbers_and_texts_in_any_case() {
         for (condition, met, unmet) in [
-            ("total>50", &["50.01", "100", "51,50"][..], &["50", "9", "-60", "many", "1,234"][..]),
+            ("total>50", &["50.01", "100", "51,50"][..], &["50", "9", "-60", "many", "1.234"][..]),
+            (
+                "total>50",
+                &["60,00 €", "$60.00", "1,234.50", "1.234,50 EUR", "1 234,50", "60,-", "1,234"],
+                &["($60.00)", "9,99 €"],
+            ),
+            ("total<2", &["1,234", "1,799 €"], &["1,234.50"]),
+            ("total>=$1,234.50", &["1234.5"], &["1234"]),
+            ("weight=1.2340", &["1.234"], &["1234"]),
+            ("item=\"tea or coffee\"", &["Tea or Coffee"], &["tea"]),
+            ("state=OR", &["or"], &["WA"]),
             (" Total ≥ 50,00 € ", &["50"], &["49.99"]),
             ("total<-5", &["-5.5"], &["-5", "inf"]),
             ("cashier=7", &["7", "007", "7.0"], &["17", "seven"]),
@@ -220,9 +272,8 @@ mod tests {
             assert_eq!(read.to_string().parse(), Ok(read.clone()));
             assert!(met.iter().all(|value| read.is_met_by(value)), "{condition}");
             assert!(!unmet.iter().any(|value| read.is_met_by(value)), "{condition}");
-            assert!(
-                met.iter().filter_map(|value| number_in(value)).all(|one| read.may_be_met_within(one, one))
-            );
+            let mut amounts = met.iter().filter_map(|value| amounts_in(value));
+            assert!(amounts.all(|[one, other]| read.may_be_met_within(one.min(other), one.max(other))));
         }
     }
 
@@ -230,6 +281,21 @@ mod tests {
     fn a_slip_is_refused_rather_than_matching_nothing() {
         for typed in ["total", "total>", ">50", "total>fifty", "total=>50", "total>1,200", "a=1 b=2", "a!1"] {
             assert!(typed.parse::<Condition>().is_err(), "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_condition_with_two_meanings_is_refused_with_what_to_write() {
+        for (typed, advice) in [
+            ("total>1.000", "write 1 or 1000"),
+            ("total=1,234 €", "write 1234 or 1.2340"),
+            ("a=7 or a=8", "no `or`"),
+            ("a=7 OR", "no `or`"),
+            ("a=7 or 8", "no `or`"),
+            ("a=7|8", "no `or`"),
+        ] {
+            let refusal = typed.parse::<Condition>().unwrap_err();
+            assert!(refusal.contains(advice), "{refusal}");
         }
     }
 }
