@@ -335,7 +335,7 @@ async fn ambiguous_arguments_are_refused_with_suggestions() {
         (&["coverage", "till-1", "--stream", "sub"], "it has: main"),
         (&["coverage", "till-1", "--from", "noon"], "--from: `noon` is not a time"),
         (&["coverage", "till-1", "--from", "-1h", "--to", "-2h"], "not earlier than --to"),
-        (&["coverage", "till-1", "--from", "2020-01-01"], "at most 744 hours"),
+        (&["coverage", "till-1", "--from", "2020-01-01T00:00Z"], "at most 744 hours"),
     ] {
         let ran = hub.run(arguments).await;
         assert!(!ran.ok && ran.err.contains(expected), "{arguments:?}: {}", ran.err);
@@ -518,16 +518,24 @@ async fn scrub_reads_all_segments_and_reports_lost_ones() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn doubtful_input_keeps_its_meaning_and_gets_a_note() {
+async fn doubtful_input_is_refused_with_a_spelling_that_is_accepted() {
     let hub = Hub::new().await;
-    let ran = hub.run(&["coverage", "till-1", "--from", "14.11.2023 10:13 PM", "--to", "22:15"]).await;
-    assert!(ran.out.contains("2023-11-14 22:13:00.000 – 22:15:00.000   (UTC)"), "{}{}", ran.out, ran.err);
-    assert!(ran.err.contains("--to: it names no day, and is read as 2023-11-14 22:15:00 UTC"), "{}", ran.err);
-    assert!(ran.err.contains("At shop-7, in Europe/Berlin, that is 2023-11-14 23:13"), "{}", ran.err);
-    for (since, seconds, notes) in [("7", 7, 1), ("2 days", 172_800, 0), ("90 minutes ago", 5_400, 0)] {
+    let ran = hub.run(&["coverage", "till-1", "--from", "14.11.2023 10:13 PM", "--to", "+2m"]).await;
+    assert!(!ran.ok && ran.out.is_empty(), "{}", ran.out);
+    for (zone, range) in [("Europe/Berlin", "21:13:00.000 – 21:15"), ("UTC", "22:13:00.000 – 22:15")] {
+        let from = format!("14.11.2023 10:13 PM {zone}");
+        assert!(ran.err.contains(&format!("--from \"{from}\"")), "{}", ran.err);
+        let spelt = hub.run(&["coverage", "till-1", "--from", &from, "--to", "+2m"]).await;
+        assert!(spelt.out.contains(&format!("2023-11-14 {range}")), "{}{}", spelt.out, spelt.err);
+    }
+    for (since, cause) in [("7", "with a unit"), ("2025-10-26 02:30 Europe/Berlin", "twice")] {
+        let ran = hub.run(&["gaps", "--since", since]).await;
+        assert!(!ran.ok && ran.err.contains(cause), "{}", ran.err);
+    }
+    for (since, seconds) in [("7s", 7), ("2 days", 172_800), ("90 minutes ago", 5_400)] {
         let ran = hub.run(&["gaps", "--since", since, "--json"]).await;
         let [from, to] = ["from_us", "to_us"].map(|key| ran.json()[key].as_i64().unwrap());
-        assert_eq!(((to - from) / 1_000_000, ran.err.matches("note:").count()), (seconds, notes), "{since}");
+        assert_eq!((to - from) / 1_000_000, seconds, "{since}");
     }
 }
 

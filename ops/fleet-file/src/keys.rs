@@ -102,7 +102,7 @@ pub(crate) fn set_footage(footage: &mut FootageSettings, key: &str, value: Value
         "events_posted" => footage.events_posted = Some(value.flag()?),
         "motion_sensitivity" => footage.motion_sensitivity = Some(value.word(&MotionSensitivity::NAMES)?),
         "metadata" => footage.metadata = Some(value.flag()?),
-        "hours" => footage.hours = Some(WrittenHours::read(value.long_text()?)?.portable),
+        "hours" => footage.hours = Some(WrittenHours::read_entered(value.long_text()?)?.portable),
         "card" => footage.card = Some(value.flag()?),
         "sub_rate_mbit" => footage.sub_rate_mbit = Some(value.decimal(STREAM_MBIT_RANGE)?),
         "quirks" => footage.quirks = Some(quirks(value)?),
@@ -212,7 +212,7 @@ pub(crate) fn set_stream(
 fn check_url(text: &str, scheme: &str) -> Result<Vec<String>, String> {
     const HAS_LOGIN: &str = "contains a login, but URLs are shown and stored unencrypted: remove it, and give \
                              username and password_file instead";
-    let mut read = url::read(text, scheme).map_err(|error| match error {
+    let mut read = url::read_entered(text, scheme).map_err(|error| match error {
         UrlError::Login => HAS_LOGIN.to_owned(),
         other => other.to_string(),
     })?;

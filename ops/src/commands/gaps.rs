@@ -50,7 +50,10 @@ pub struct Args {
 pub(super) fn since(text: &str) -> anyhow::Result<Duration> {
     let clock = Clock::system();
     let time = clock.read("--since", text, Role::Past).map(|start| clock.now.since(micros(&start)));
-    time.or_else(|_| Ok(duration::parse(text)?))
+    time.or_else(|no_time| match duration::parse(text) {
+        Err(_) if text.contains(':') => Err(anyhow::anyhow!("{no_time:#}")),
+        length => Ok(length?),
+    })
 }
 
 /// `holdfast gaps`. Returns whether every gap has a cause.

@@ -1,15 +1,16 @@
-//! `--from` and `--to`, and the note for those who are in another time zone than their site.
+//! `--from` and `--to`, which need a time zone if this machine has another one than the site.
 
 use std::time::Duration;
 
-use anyhow::ensure;
-use api::footage::SiteList;
-use api::status::SiteOutlook;
+use anyhow::{bail, ensure};
+use api::error::ErrorKind;
+use api::footage::{SiteList, SiteSummary};
 use input::time::{Moment, Role};
+use jiff::tz::TimeZone;
 use wire::UnixMicros;
 
 use super::time::{Clock, micros};
-use crate::client::Client;
+use crate::client::{ApiError, Client, clean};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -27,7 +28,40 @@ pub(super) struct RangeArgs {
 pub(super) struct Range {
     pub(super) from: UnixMicros,
     pub(super) to: UnixMicros,
-    typed: Vec<Moment>,
+    typed: Vec<Typed>,
+    /// The start as it was typed, if it is a time of day that is still to come, and may be yesterday's as well.
+    open_day: Option<String>,
+}
+
+/// One end of a range, as it was typed and read.
+#[derive(Debug)]
+struct Typed {
+    option: &'static str,
+    text: String,
+    moment: Moment,
+}
+
+impl Typed {
+    fn read(option: &'static str, text: &str, role: Role<'_>, clock: &Clock) -> anyhow::Result<Self> {
+        Ok(Self { option, text: input::pasted::plain(text), moment: clock.read(option, text, role)? })
+    }
+
+    /// Whether it leaves its zone open, and may be another moment in `zone`.
+    fn is_open_in(&self, zone: Option<&TimeZone>) -> bool {
+        self.moment
+            .local
+            .is_some_and(|local| zone.is_none_or(|zone| zone.to_datetime(self.moment.at) != local))
+    }
+
+    /// Spells the option with a zone, in the words that were typed if those can take one.
+    fn with_zone(&self, zone: &str, clock: &Clock) -> String {
+        let short = format!("{} {zone}", self.text);
+        let time = match self.moment.local.filter(|_| !clock.can_read(&short)) {
+            Some(local) => format!("{local}[{zone}]"),
+            None => short,
+        };
+        format!("{} \"{time}\"", self.option)
+    }
 }
 
 impl RangeArgs {
@@ -72,25 +106,29 @@ impl Range {
 
     /// A second, or a minute if it begins on one.
     pub(super) fn moment(option: &'static str, text: &str, clock: &Clock) -> anyhow::Result<Self> {
-        let typed = clock.read(option, text, Role::Past)?;
-        let (from, seconds) =
-            (micros(&typed), if typed.at.as_microsecond() % 60_000_000 == 0 { 60 } else { 1 });
+        let typed = Typed::read(option, text, Role::Past, clock)?;
+        let from = micros(&typed.moment);
+        let seconds = if from.0 % 60_000_000 == 0 { 60 } else { 1 };
         ensure!(from < clock.now, "{option} is {}, which is in the future", clock.full(from));
-        Ok(Self { from, to: from + Duration::from_secs(seconds), typed: vec![typed] })
+        Ok(Self { from, to: from + Duration::from_secs(seconds), typed: vec![typed], open_day: None })
     }
 
     pub(super) fn past_or_future(from: &str, to: &str, clock: &Clock) -> anyhow::Result<Self> {
-        Self::read(Some(from), Some(to), Role::Start, clock)?.in_order(clock)
+        let range = Self::read(Some(from), Some(to), Role::Start, clock)?.in_order(clock)?;
+        let open_day = range.typed.first().filter(|start| start.moment.lacks_day() && range.from > clock.now);
+        Ok(Self { open_day: open_day.map(|start| start.text.clone()), ..range })
     }
 
     fn read(from: Option<&str>, to: Option<&str>, role: Role<'_>, clock: &Clock) -> anyhow::Result<Self> {
-        let start = from.map(|text| clock.read("--from", text, role)).transpose()?;
-        let end = to.map(|text| clock.read("--to", text, Role::End(start.as_ref()))).transpose()?;
-        let to = end.as_ref().map_or(clock.now, micros);
+        let start = from.map(|text| Typed::read("--from", text, role, clock)).transpose()?;
+        let after = Role::End(start.as_ref().map(|start| &start.moment));
+        let end = to.map(|text| Typed::read("--to", text, after, clock)).transpose()?;
+        let to = end.as_ref().map_or(clock.now, |end| micros(&end.moment));
         Ok(Self {
-            from: start.as_ref().map_or(to - HOUR, micros),
+            from: start.as_ref().map_or(to - HOUR, |start| micros(&start.moment)),
             to,
             typed: start.into_iter().chain(end).collect(),
+            open_day: None,
         })
     }
 
@@ -100,42 +138,76 @@ impl Range {
         Ok(self)
     }
 
-    /// Start and end. If the clocks at `site` show other times than those typed, a note goes to standard error.
+    /// Like [`Self::for_site`], with a note on standard error instead of a failure.
     pub(super) fn at_site(&self, site: &str, daemon: &Client, clock: &Clock) -> (UnixMicros, UnixMicros) {
-        let is_local = self.typed.iter().any(|moment| moment.local.is_some());
-        let note = is_local.then(|| outlook_of(site, daemon)).flatten().and_then(|outlook| {
-            match &outlook.time_zone {
-                Some(zone) => self.zone_note(site, zone, clock),
-                None => Some(format!(
-                    "times are read in this machine's zone, {}; that of {site} is not known",
-                    clock.zone()
-                )),
-            }
-        });
-        if let Some(note) = note {
-            eprintln!("note: {note}");
-        }
-        (self.from, self.to)
+        self.for_site(site, daemon, clock)
+            .inspect_err(|why| eprintln!("note: {why}"))
+            .unwrap_or((self.from, self.to))
     }
 
-    fn zone_note(&self, site: &str, name: &str, clock: &Clock) -> Option<String> {
-        let zone = input::zone::named(name)?;
+    /// Returns start and end. Fails if they may mean other moments at `site` than on this machine.
+    pub(super) fn for_site(
+        &self,
+        site: &str,
+        daemon: &Client,
+        clock: &Clock,
+    ) -> anyhow::Result<(UnixMicros, UnixMicros)> {
+        if self.typed.iter().any(|typed| typed.moment.local.is_some()) {
+            match summary_of(site, daemon) {
+                Ok(Some(summary)) => {
+                    self.check_zone(site, summary.figures.outlook.time_zone.as_deref(), clock)?
+                }
+                // The request that follows says that there is no such site.
+                Ok(None) => {}
+                Err(error) if is_forbidden(&error) => self.check_zone(site, None, clock)?,
+                Err(error) => return Err(error),
+            }
+        }
+        // This comes second, since the zone decides whether that time is still to come.
+        if let Some(time) = &self.open_day {
+            bail!("--from: `{time}` is still to come today: write \"today {time}\" or \"yesterday {time}\"");
+        }
+        Ok((self.from, self.to))
+    }
+
+    /// `of_site` is the name of the site's zone, if that is known.
+    fn check_zone(&self, site: &str, of_site: Option<&str>, clock: &Clock) -> anyhow::Result<()> {
+        let zone = of_site.and_then(input::zone::named);
+        let open: Vec<_> = self.typed.iter().filter(|typed| typed.is_open_in(zone.as_ref())).collect();
+        if open.is_empty() {
+            return Ok(());
+        }
+        let spelt =
+            |zone: &str| open.iter().map(|typed| typed.with_zone(zone, clock)).collect::<Vec<_>>().join(" ");
         let own = clock.zone();
-        let mut both =
-            self.typed.iter().filter_map(|moment| Some((moment.local?, zone.to_datetime(moment.at))));
-        let (typed, there) = both.find(|(typed, there)| own != name && typed != there)?;
-        let [typed, there] = [typed, there].map(|time| time.strftime("%F %R").to_string());
-        Some(format!(
-            "{typed} is read in this machine's zone, {own}. At {site}, in {name}, that is {there}. For the site's time write \
-             \"{typed} {name}\", or set TZ={name}"
-        ))
+        match of_site.filter(|_| zone.is_some()).map(clean) {
+            Some(name) => bail!(
+                "{site} is in {name}, and this machine in {own}, so a time needs its zone. For the site's time write {}, or \
+                 set TZ={name}. For this machine's write {}",
+                spelt(&name),
+                spelt(&own)
+            ),
+            None => bail!(
+                "the time zone of {site} isn't known here, so a time needs its zone. For this machine's write {}, or name \
+                 another in its place, such as Europe/Berlin",
+                spelt(&own)
+            ),
+        }
     }
 }
 
-/// `None` if the daemon doesn't tell this user. That is no reason for a command to fail.
-fn outlook_of(site: &str, daemon: &Client) -> Option<SiteOutlook> {
-    let page = daemon.get_typed::<SiteList>("sites", &format!("/sites?search={site}")).ok()?.value;
-    Some(page.sites.into_iter().find(|listed| listed.site.as_str() == site)?.figures.outlook)
+/// Returns the zone that a site has reported.
+pub(super) fn zone_of_site(site: &str, daemon: &Client) -> anyhow::Result<Option<TimeZone>> {
+    Ok(summary_of(site, daemon)?.and_then(|summary| input::zone::named(&summary.figures.outlook.time_zone?)))
+}
+
+fn summary_of(site: &str, daemon: &Client) -> anyhow::Result<Option<SiteSummary>> {
+    let list = daemon.fetch_pages::<SiteList>(&format!("/sites?search={site}"))?;
+    Ok(list.sites.iter().find(|listed| listed.site.as_str() == site).cloned())
+}
+
+fn is_forbidden(error: &anyhow::Error) -> bool {
+    error.downcast_ref().is_some_and(|error: &ApiError| error.kind == Some(ErrorKind::Forbidden))
 }
 
 #[cfg(test)]
@@ -166,14 +238,29 @@ mod tests {
     }
 
     #[test]
-    fn a_site_whose_clocks_differ_is_named_if_the_time_has_no_zone() {
+    fn a_time_that_is_another_moment_at_the_site_is_refused_with_both_spellings() {
         let clock = Clock::utc(NOW);
-        let note =
-            |from, zone| Range::past(Some(from), None, &clock).unwrap().zone_note("shop-1", zone, &clock);
-        assert!(
-            note("14:05", "Europe/Berlin").unwrap().contains("in Europe/Berlin, that is 2023-11-14 15:05")
-        );
-        assert_eq!(note("14:05", "Europe/London"), None);
-        assert_eq!(note("14:05Z", "Europe/Berlin"), None);
+        let refusal = |from, to, zone| {
+            let checked = Range::past(Some(from), to, &clock).unwrap().check_zone("shop-1", zone, &clock);
+            checked.err().map(|error| error.to_string())
+        };
+        let berlin = Some("Europe/Berlin");
+        let both = refusal("14:05", Some("14:30"), berlin).unwrap();
+        assert!(both.contains(r#"--from "14:05 Europe/Berlin" --to "14:30 Europe/Berlin""#), "{both}");
+        assert!(both.ends_with(r#"--from "14:05 UTC" --to "14:30 UTC""#), "{both}");
+        let day = refusal("yesterday", None, berlin).unwrap();
+        assert!(day.ends_with(r#"--from "2023-11-13T00:00:00[UTC]""#), "{day}");
+        assert!(refusal("14:05", None, None).unwrap().contains("isn't known"));
+        assert_eq!(refusal("14:05", None, Some("Europe/London")), None);
+        for clear in ["14:05 UTC", "14:05 Europe/Berlin", "2023-11-13T00:00:00[UTC]", "-2h"] {
+            assert_eq!(refusal(clear, None, berlin), None, "{clear}");
+        }
+    }
+
+    #[test]
+    fn a_time_of_day_that_is_still_to_come_leaves_its_day_open() {
+        let open_day = |from| Range::past_or_future(from, "+10m", &Clock::utc(NOW)).unwrap().open_day;
+        assert_eq!(open_day("23:00").as_deref(), Some("23:00"));
+        assert_eq!([open_day("22:00"), open_day("today 23:00")], [None, None]);
     }
 }

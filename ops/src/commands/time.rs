@@ -8,10 +8,10 @@ use wire::UnixMicros;
 
 pub(super) const FORMS: &str = "\
 Times:
-  14:05, yesterday, \"yesterday 2pm\", \"2026-11-22 14:05\"     in this machine's zone
+  14:05, yesterday, \"yesterday 2pm\", \"2026-11-22 14:05\"     if the site is in this machine's zone
   2026-11-22T14:05:00Z, \"yesterday 14:05 Europe/Berlin\"   with a zone
   -2h, \"90 minutes ago\", now                              before now
-  +10m                                                    --to: after --from; --until: from now";
+  +10m, +90d                                              --to: after --from; --until: from now";
 
 /// The current time and the time zone.
 #[derive(Clone, Debug)]
@@ -35,11 +35,15 @@ impl Clock {
         Self { now, zone: TimeZone::UTC }
     }
 
-    /// The value of `option`. What is doubtful about it goes to standard error.
+    /// The value of `option`. If it names no day and isn't today's, a note on standard error says which day it is.
     pub(super) fn read(&self, option: &'static str, text: &str, role: Role<'_>) -> anyhow::Result<Moment> {
         let moment = input::time::read(text, role, &self.zoned(self.now)).context(option)?;
         moment.notes.iter().for_each(|note| eprintln!("note: {option}: {note}"));
         Ok(moment)
+    }
+
+    pub(super) fn can_read(&self, text: &str) -> bool {
+        input::time::read(text, Role::Past, &self.zoned(self.now)).is_ok()
     }
 
     /// `14:05 CET`, with the day if that is another one.

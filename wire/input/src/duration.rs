@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use jiff::{Span, SpanRelativeTo};
 
-use crate::Noted;
 use crate::pasted::{plain, quoted};
 
 const DAY_S: f64 = 86_400.0;
@@ -29,13 +28,12 @@ fn refused(text: &str, advice: &'static str) -> DurationError {
     DurationError { text: quoted(text), advice }
 }
 
-/// A day has 24 hours here. A number without a unit is seconds, with a note.
-pub fn read(text: &str) -> Result<Noted<Duration>, DurationError> {
-    let value = read_in(Duration::from_secs(1), text)?;
-    let note = plain(text).parse::<u64>().ok().filter(|number| *number > 0).map(|number| {
-        format!("`{number}` has no unit, so it means {number} seconds; write {number}s, {number}m, {number}h or {number}d")
-    });
-    Ok(Noted { value, notes: note.into_iter().collect() })
+/// A day has 24 hours here. Any number but 0 needs a unit.
+pub fn read(text: &str) -> Result<Duration, DurationError> {
+    if plain(text).parse::<u64>().is_ok_and(|number| number > 0) {
+        return Err(refused(text, "it with a unit: s for seconds, m for minutes, h for hours or d for days"));
+    }
+    read_in(Duration::from_secs(1), text)
 }
 
 /// For a setting whose name says the `unit` of a bare number.
@@ -82,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ordinary_spellings_are_read_without_a_note() {
+    fn ordinary_spellings_are_read() {
         for (seconds, texts) in [
             (0, &["0", "0s"][..]),
             (
@@ -96,16 +94,14 @@ mod tests {
             (1_209_600, &["14d", "14 Days", "2w", " 2\u{a0}weeks\r", "P14D"]),
         ] {
             for text in texts {
-                assert_eq!(read(text), Ok(Noted::sure(Duration::from_secs(seconds))), "{text}");
+                assert_eq!(read(text), Ok(Duration::from_secs(seconds)), "{text}");
             }
         }
     }
 
     #[test]
-    fn a_bare_number_is_seconds_with_a_note_unless_the_setting_names_its_unit() {
-        let Noted { value, notes } = read("2").unwrap();
-        assert_eq!(value, Duration::from_secs(2));
-        assert!(notes[0].contains("means 2 seconds"), "{notes:?}");
+    fn a_bare_number_is_refused_unless_the_setting_names_its_unit() {
+        assert!(read("2").unwrap_err().to_string().contains("with a unit"));
         let day = Duration::from_secs(86_400);
         assert_eq!((read_in(day, "7"), read_in(day, "1w")), (Ok(7 * day), Ok(7 * day)));
     }

@@ -215,7 +215,7 @@ fn note_doubts(settings: &Settings) {
         ("--onvif", &settings.onvif, "http"),
     ];
     for (option, text, scheme) in urls {
-        if let Some(Ok(url)) = text.as_ref().map(|text| input::url::read(text, scheme)) {
+        if let Some(Ok(url)) = text.as_ref().map(|text| input::url::read_entered(text, scheme)) {
             url.tell(|note| eprintln!("note: {option} {note}"));
         }
     }

@@ -84,7 +84,7 @@ impl Typed {
     /// The error is the end of a sentence about the URL, and doesn't repeat it.
     fn read(number: usize, text: &str) -> Result<Self, String> {
         let split = split_login(text);
-        let url = match input::url::read(split.as_ref().map_or(text, |split| &split.url), "rtsp") {
+        let url = match input::url::read_entered(split.as_ref().map_or(text, |split| &split.url), "rtsp") {
             Ok(url) => url.tell(|note| eprintln!("note: the URL of camera-{number} {note}")),
             Err(UrlError::Login) => {
                 return Err("has a login whose end isn't clear: write %40 for an @ in it, or leave it out and use --user".to_owned());

@@ -61,7 +61,7 @@ pub fn onvif_url(text: &str, streams: &[Stream]) -> Result<Noted<Url>, String> {
 
 /// The text to store for a URL that somebody has just entered. It gets none of the leniency for stored ones.
 pub fn entered_url(text: &str, scheme: &str) -> Result<String, String> {
-    input::url::read(text, scheme).map_err(|error| explain(&error, scheme))?;
+    input::url::read_entered(text, scheme).map_err(|error| explain(&error, scheme))?;
     Ok(input::url::tidy(text, scheme))
 }
 

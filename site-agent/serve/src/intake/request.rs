@@ -198,15 +198,24 @@ fn moment_of(text: &str, role: Role<'_>, now: &ZonedDateTime, knows_zone: bool) 
     // Only this reader takes a bare number for Unix time. Before 1973 it is more likely a duration or a day.
     let unix = time::read_absolute(text).ok().filter(|at| at.as_second() >= 100_000_000);
     let text = unix.map_or_else(|| text.to_owned(), |at| format!("@{}", at.as_microsecond()));
-    let mut moment = time::read(&text, role, now).map_err(|error| error.to_string())?;
+    let mut moment = time::read_either(&text, role, now).map_err(|error| error.to_string())?;
     // A time of day from a clock that is a little ahead doesn't mean yesterday.
     if moment.local.is_some()
         && matches!(role, Role::Past)
         && let Ok(soon) = now.checked_add(AHEAD_MAX)
-        && let Ok(ahead) = time::read(&text, role, &soon)
+        && let Ok(ahead) = time::read_either(&text, role, &soon)
         && (now.timestamp()..=soon.timestamp()).contains(&ahead.at)
     {
         moment = ahead;
+    }
+    // Of a time that clocks show twice, the second is meant if that is now, and the first if the second is still to come.
+    if let Some(second) = moment.second {
+        let ahead = second.duration_since(now.timestamp());
+        if ahead.unsigned_abs() <= AHEAD_MAX {
+            moment.at = second;
+        } else if ahead.is_negative() {
+            return time::read(&text, role, now).map_err(|error| error.to_string());
+        }
     }
     match moment.local.is_some() && !knows_zone {
         true => {
@@ -277,6 +286,22 @@ mod tests {
         assert_eq!(seconds(json!({ "kind": "sale", "start": "-10s", "end": "+4s" })), [-10, -6]);
         assert_eq!(seconds(json!({ "kind": "sale", "start": "23:13:25" })), [5, 5]);
         assert_eq!(seconds(json!({ "kind": "sale", "end": "-3s" })), [-3, -3]);
+    }
+
+    #[test]
+    fn a_time_that_comes_twice_is_placed_by_its_arrival_or_refused() {
+        let start = |arrives: &str| {
+            let at = UnixMicros(arrives.parse::<Timestamp>().unwrap().as_microsecond());
+            let arrival = Arrival { at, zone: input::zone::named("Europe/Berlin") };
+            let body = br#"{"kind": "sale", "start": "2026-10-25 02:30:00", "end": "02:30:01"}"#;
+            Posting::read(body, &arrival)
+                .map(|posting| Timestamp::from_microsecond(posting.start.at.0).unwrap().to_string())
+        };
+        assert_eq!(start("2026-10-25T00:30:02Z").unwrap(), "2026-10-25T00:30:00Z");
+        assert_eq!(start("2026-10-25T01:10:00Z").unwrap(), "2026-10-25T00:30:00Z");
+        assert_eq!(start("2026-10-25T01:30:02Z").unwrap(), "2026-10-25T01:30:00Z");
+        let refusal = start("2026-10-25T08:00:00Z").unwrap_err();
+        assert!(refusal.contains("2026-10-25T02:30:00+02:00 or 2026-10-25T02:30:00+01:00"), "{refusal}");
     }
 
     #[test]

@@ -28,7 +28,7 @@ use show::ProgressDisplay;
 #[command(name = "holdfast-demo")]
 pub(super) struct Args {
     /// How long to record, such as 60s or 5m [default: until Ctrl-C]
-    #[arg(long = "for", value_name = "TIME", value_parser = duration::parse)]
+    #[arg(long = "for", value_name = "TIME", value_parser = duration::seconds)]
     length: Option<Duration>,
     /// Print a link to the web interface, and keep running until Ctrl-C
     #[arg(long, conflicts_with = "length")]

@@ -50,7 +50,7 @@ pub struct Args {
     #[arg(long)]
     store: Option<StoreKind>,
     /// How long the store is dead [default: 6 s for each of --times]
-    #[arg(long, value_name = "TIME", value_parser = ops::duration::parse)]
+    #[arg(long, value_name = "TIME", value_parser = ops::duration::seconds)]
     outage: Option<Duration>,
 }
 

@@ -29,8 +29,30 @@ pub struct Moment {
     pub at: Timestamp,
     /// What the clock showed, if the text left the zone to the reader.
     pub local: Option<DateTime>,
+    /// The zone in which it was read.
+    pub zone: TimeZone,
+    /// The later moment, if clocks show this time twice. Only [`read_either`] returns such a time.
+    pub second: Option<Timestamp>,
+    /// Which day a time without one is read as, if that isn't today.
     pub notes: Vec<String>,
     form: Form,
+    /// What to write instead, if clocks skip this time or show it twice.
+    doubt: Option<Advice>,
+}
+
+impl Moment {
+    fn sure(at: Timestamp, zone: &TimeZone, form: Form) -> Self {
+        Self { at, local: None, zone: zone.clone(), second: None, notes: Vec::new(), form, doubt: None }
+    }
+
+    /// Whether the text was a time of day and nothing else.
+    pub fn lacks_day(&self) -> bool {
+        self.form == Form::TimeOfDay
+    }
+
+    fn is_first_of_month(&self) -> bool {
+        self.form == Form::Day && self.local.is_some_and(|local| local.day() == 1)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +68,7 @@ enum Form {
 pub enum Role<'a> {
     /// Of something that has happened: a time of day is the last time that it was that late.
     Past,
-    /// Of a range that may lie in the future.
+    /// Of a range that may lie in the future: a time of day is today's.
     Start,
     /// Of a range with this start.
     End(Option<&'a Moment>),
@@ -56,26 +78,42 @@ pub enum Role<'a> {
 /// A time without a zone is in that of `now`.
 pub fn read(typed: &str, role: Role<'_>, now: &ZonedDateTime) -> Result<Moment, TimeError> {
     checked(typed, |text| {
-        if let Some(moment) = relative(text, role, now)? {
-            return Ok(moment);
-        }
-        if let Some(at) = text.strip_prefix('@').and_then(unix) {
-            return Ok(Moment { at, local: None, notes: Vec::new(), form: Form::Full });
-        }
-        let written = Written::parse(text)?;
-        let mut moment = match (role, written.day) {
-            (Role::End(Some(start)), None) => end_without_day(&written, start, now)?,
-            (_, None) => nearest_day(&written, role, now)?,
-            _ => resolve(&written, now, now)?,
-        };
-        moment.notes.extend(offset_doubt(text, written.offset)?);
-        if moment.form == Form::Day && matches!(role, Role::End(_) | Role::Expiry) {
-            moment
-                .notes
-                .push("a day without a time means its beginning; add 24:00 to include that day".to_owned());
-        }
-        Ok(moment)
+        let moment = moment_of(text, role, now)?;
+        moment.doubt.clone().map_or(Ok(moment), Err)
     })
+}
+
+/// Like [`read`], for a caller that has other means to place a time that clocks show twice.
+pub fn read_either(typed: &str, role: Role<'_>, now: &ZonedDateTime) -> Result<Moment, TimeError> {
+    checked(typed, |text| {
+        let moment = moment_of(text, role, now)?;
+        moment.doubt.clone().filter(|_| moment.second.is_none()).map_or(Ok(moment), Err)
+    })
+}
+
+fn moment_of(text: &str, role: Role<'_>, now: &ZonedDateTime) -> Result<Moment, Advice> {
+    if let Some(moment) = relative(text, role, now)? {
+        return Ok(moment);
+    }
+    if let Some(at) = text.strip_prefix('@').and_then(unix) {
+        return Ok(Moment::sure(at, now.time_zone(), Form::Full));
+    }
+    let written = Written::parse(text)?;
+    if let Some(advice) = offset_doubt(text, written.offset)? {
+        return Err(advice);
+    }
+    let moment = match (role, written.day) {
+        (Role::End(Some(start)), None) => end_without_day(&written, start, now)?,
+        (_, None) => nearest_day(&written, role, now)?,
+        _ => resolve(&written, now, now)?,
+    };
+    // From the first of one month to the first of another, whole months are meant.
+    let ends_months =
+        matches!(role, Role::End(Some(start)) if start.is_first_of_month()) && moment.is_first_of_month();
+    if moment.form == Form::Day && matches!(role, Role::End(_) | Role::Expiry) && !ends_months {
+        return Err(format!("\"{text} 24:00\" to include that day, or \"{text} 00:00\" to end before it"));
+    }
+    Ok(moment)
 }
 
 /// For the API, which doesn't know where its caller is: a day with a time and a zone, or Unix time.
@@ -85,9 +123,9 @@ pub fn read_absolute(typed: &str) -> Result<Timestamp, TimeError> {
         let is_complete = matches!(written.day, Some(Day::Date(_))) && written.clock.is_some();
         let anywhere = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
         let moment = resolve(&written, &anywhere, &anywhere).ok()?;
-        // There is nobody to read a note about a time that came twice.
+        // A program that sends `14:05-05:00` means an offset.
         let is_clear =
-            moment.local.is_none() && moment.notes.is_empty() && offset_doubt(text, written.offset).is_ok();
+            moment.local.is_none() && moment.doubt.is_none() && offset_doubt(text, written.offset).is_ok();
         (is_complete && is_clear).then_some(moment.at)
     };
     checked(typed, |text| {
@@ -164,9 +202,10 @@ fn relative(text: &str, role: Role<'_>, now: &ZonedDateTime) -> Result<Option<Mo
     let at = base.checked_add(span).map_err(|_| "a shorter duration")?.timestamp();
     let minutes =
         length.trim_start_matches('+').strip_suffix('m').and_then(|number| number.trim().parse::<u32>().ok());
-    let note = minutes.filter(|_| matches!(role, Role::Expiry));
-    let note = note.map(|number| format!("`{length}` means {number} minutes; for months write +{number}mo"));
-    Ok(Some(Moment { at, local: None, notes: note.into_iter().collect(), form: Form::Relative }))
+    if let (Some(number), Role::Expiry) = (minutes, role) {
+        return Err(format!("+{number}min for minutes, or +{number}mo for months"));
+    }
+    Ok(Some(Moment::sure(at, now.time_zone(), Form::Relative)))
 }
 
 /// Today, unless that is impossible in this role.
@@ -175,7 +214,6 @@ fn nearest_day(written: &Written, role: Role<'_>, now: &ZonedDateTime) -> Result
     let days = match (role, today.at > now.timestamp()) {
         (Role::Past, true) => -1,
         (Role::Expiry, false) => 1,
-        (Role::Start, true) => 0,
         _ => return Ok(today),
     };
     let mut moment = resolve(written, now, &now.saturating_add(days.days()))?;
@@ -190,22 +228,25 @@ fn day_note(moment: &Moment, now: &ZonedDateTime) -> String {
     )
 }
 
-/// The first such time after the start, if the start is a time on the clock. Otherwise it is today's.
+/// The first such time after the start, if the start is a time on the clock. After a relative start it is today's.
 fn end_without_day(written: &Written, start: &Moment, now: &ZonedDateTime) -> Result<Moment, Advice> {
     let today = resolve(written, now, now)?;
+    let start_day = now.time_zone().to_datetime(start.at).date();
+    if start.form == Form::Day && start.local.is_some() && start_day != now.date() {
+        return Err(format!("{start_day} or today before it, since it could be on either day"));
+    }
     let mut end = today.clone();
     if matches!(start.form, Form::TimeOfDay | Form::Full) {
         let day = start.at.to_zoned_datetime(now.time_zone().clone());
         end = resolve(written, now, &day)?;
-        if end.at < start.at {
+        if end.second.unwrap_or(end.at) < start.at {
             let next = resolve(written, now, &day.saturating_add(1.day()))?;
             if start.form == Form::Full || next.at.duration_since(start.at) <= OVERNIGHT_MAX {
                 end = next;
             }
         }
     }
-    if end.at != today.at || (start.form == Form::Day && start.local.map(DateTime::date) != Some(now.date()))
-    {
+    if end.at != today.at {
         end.notes.push(day_note(&end, now));
     }
     Ok(end)
@@ -236,22 +277,30 @@ fn resolve(written: &Written, now: &ZonedDateTime, usual: &ZonedDateTime) -> Res
         let is_called_so = |at: &Timestamp| zone.to_offset_info(*at).abbreviation() == abbreviation;
         let at = [Some(first), ambiguous.later().ok()].into_iter().flatten().find(is_called_so);
         let at = at.ok_or_else(|| format!("{FORMS}; write {}", written::zone_advice()))?;
-        return Ok(Moment { at, local: None, notes: Vec::new(), form });
+        return Ok(Moment::sure(at, zone, form));
     }
-    let (minute, read_as) = (civil.strftime("%Y-%m-%d %H:%M"), first.to_zoned_datetime(zone.clone()));
-    let read_as = read_as.strftime(SHOWN);
-    let note = match ambiguous.offset() {
-        AmbiguousOffset::Unambiguous { .. } => None,
-        AmbiguousOffset::Gap { .. } => Some(format!("clocks skip {minute}, so it is read as {read_as}")),
-        AmbiguousOffset::Fold { after, .. } => Some(format!(
-            "clocks show {minute} twice, and it is read as the first, {read_as}; for the second write {civil}{after}"
-        )),
+    let moment = Moment { local: named.is_none().then_some(civil), ..Moment::sure(first, zone, form) };
+    let (before, after, cause, second) = match ambiguous.offset() {
+        AmbiguousOffset::Gap { before, after } if form != Form::Day => {
+            (before, after, "it doesn't exist on a day when clocks go forward", None)
+        }
+        AmbiguousOffset::Fold { before, after } if form != Form::Day => {
+            (before, after, "clocks show it twice when they go back", ambiguous.later().ok())
+        }
+        _ => return Ok(moment),
     };
-    Ok(Moment { at: first, local: named.is_none().then_some(civil), notes: note.into_iter().collect(), form })
+    let doubt = format!("{civil}{} or {civil}{}, since {cause}", spell_offset(before), spell_offset(after));
+    Ok(Moment { second, doubt: Some(doubt), ..moment })
 }
 
-/// In `14:05-14:30`, the end of a range looks like an offset from UTC.
-fn offset_doubt(text: &str, offset: Option<Offset>) -> Result<Option<String>, Advice> {
+/// Writes an offset from UTC as `+01:00`.
+pub fn spell_offset(offset: Offset) -> String {
+    Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::fixed(offset)).strftime("%:z").to_string()
+}
+
+/// In `14:05-14:30`, the end of a range looks like an offset from UTC. Returns advice if it could be either, and fails if it
+/// can't be an offset.
+fn offset_doubt(text: &str, offset: Option<Offset>) -> Result<Option<Advice>, Advice> {
     let Some(offset) = offset else { return Ok(None) };
     let exists = match offset.seconds() / 60 {
         -570 | -210 | -150 => true,
@@ -261,14 +310,19 @@ fn offset_doubt(text: &str, offset: Option<Offset>) -> Result<Option<String>, Ad
     let (time, end) = text.rsplit_once('-').unwrap_or((text, ""));
     let has_seconds = time.matches(':').count() > 1;
     let has_t = text.as_bytes().get(10).is_some_and(|byte| byte.eq_ignore_ascii_case(&b't'));
-    let note = format!("its end is read as an offset from UTC, {offset}, and not as the end of a range");
+    let no_zone =
+        || format!("one time; no zone has the offset {offset}, and the end of a range is given separately");
     match (exists, has_t && has_seconds) {
-        (false, false) => Err(format!(
-            "one time; no zone has the offset {offset}, and the end of a range is given separately"
-        )),
-        (false, true) => Ok(Some(note)),
+        (false, false) => Err(no_zone()),
+        (false, true) => Ok(Some(no_zone())),
         (true, _) => {
-            Ok((offset.is_negative() && end.contains(':') && !has_t && !has_seconds).then_some(note))
+            let is_attached =
+                time.ends_with(|last: char| last.is_ascii_digit() || last == 'm' || last == 'M');
+            let may_be_range =
+                offset.is_negative() && is_attached && end.contains(':') && !has_t && !has_seconds;
+            Ok(may_be_range.then(|| {
+                format!("\"{time} UTC-{end}\" for an offset, or give the end of a range separately")
+            }))
         }
     }
 }

@@ -47,6 +47,8 @@ fn every_spelling_of_a_time_is_that_time() {
                 "2025-11-26T22:05+09:00",
                 "2025-11-26 08:05:00-05:00",
                 "2025-11-26 08:05:00 -0500",
+                "2025-11-26 08:05 UTC-05:00",
+                "2025-11-26 8:05 -05:00 AM",
                 "2025-11-26 13:05 UTC",
                 "2025-11-26 15:05 GMT+2",
                 "2025-11-26 14:05:00.000 CET",
@@ -110,17 +112,28 @@ fn what_has_no_single_meaning_is_refused_with_its_cause() {
 }
 
 #[test]
-fn a_doubtful_time_keeps_its_meaning_and_gets_a_note() {
-    for (text, expected, note) in [
-        ("2025-10-26 02:30", "2025-10-26T00:30:00Z", "for the second write 2025-10-26T02:30:00+01"),
-        ("2025-03-30 02:30", "2025-03-30T01:30:00Z", "read as 2025-03-30 03:30:00 CEST"),
-        ("2025-11-26 08:00-09:00", "2025-11-26T17:00:00Z", "not as the end of a range"),
-        ("2025-11-26T00:00:00-14:30", "2025-11-26T14:30:00Z", "not as the end of a range"),
+fn a_time_with_two_meanings_is_refused_with_both_spellings() {
+    let yesterday = start("yesterday");
+    let november = start("2025-11-01");
+    for (text, role, spellings) in [
+        ("2025-10-26 02:30", Role::Start, "2025-10-26T02:30:00+02:00 or 2025-10-26T02:30:00+01:00"),
+        ("02:30", Role::Past, "2026-10-25T02:30:00+02:00 or 2026-10-25T02:30:00+01:00"),
+        ("2025-03-30 02:30", Role::Start, "2025-03-30T02:30:00+01:00 or 2025-03-30T02:30:00+02:00"),
+        ("2025-11-26 08:00-09:00", Role::Start, "\"2025-11-26 08:00 UTC-09:00\" for an offset"),
+        ("2025-11-26T00:00:00-14:30", Role::Start, "no zone has the offset"),
+        ("2025-11-30", Role::End(Some(&november)), "\"2025-11-30 24:00\" to include that day"),
+        ("2027-06-01", Role::Expiry, "\"2027-06-01 00:00\" to end before it"),
+        ("14:00", Role::End(Some(&yesterday)), "2026-10-24 or today"),
+        ("+6m", Role::Expiry, "+6min for minutes, or +6mo for months"),
     ] {
-        let Moment { at, notes, .. } = start(text);
-        assert_eq!(at.to_string(), expected);
-        assert!(notes.concat().contains(note), "{notes:?}");
+        assert!(refusal(text, role).contains(spellings), "{}", refusal(text, role));
     }
+}
+
+#[test]
+fn a_change_of_the_clocks_on_another_day_or_at_a_days_beginning_is_no_doubt() {
+    assert_eq!(read("02:30", Role::Expiry, &now()).unwrap().at.to_string(), "2026-10-26T01:30:00Z");
+    assert_eq!(start("2026-09-06 America/Santiago").at.to_string(), "2026-09-06T04:00:00Z");
 }
 
 #[test]
@@ -133,10 +146,10 @@ fn an_end_follows_its_start() {
         ("22:00", "02:00", "2026-10-26T01:00:00Z", 1),
         ("14:20", "14:05", "2026-10-25T13:05:00Z", 0),
         ("-3d", "14:00", "2026-10-25T13:00:00Z", 0),
-        ("yesterday", "14:00", "2026-10-25T13:00:00Z", 1),
+        ("today", "14:00", "2026-10-25T13:00:00Z", 0),
         ("14:05", "+10m", "2026-10-25T13:15:00Z", 0),
         ("yesterday 14:05", "-10m", "2026-10-25T13:20:00Z", 0),
-        ("2025-11-20", "2025-11-26", "2025-11-25T23:00:00Z", 1),
+        ("2025-11-01", "2025-12-01", "2025-11-30T23:00:00Z", 0),
     ] {
         let end = read(to, Role::End(Some(&start(from))), &now()).unwrap();
         assert_eq!((end.at.to_string().as_str(), end.notes.len()), (expected, notes), "{from} to {to}");
@@ -149,7 +162,7 @@ fn a_time_of_day_is_today_unless_that_is_impossible() {
     for (role, text, expected, notes) in [
         (Role::Past, "22:00", "2026-10-24T20:00:00Z", 1),
         (Role::Past, "08:00", "2026-10-25T07:00:00Z", 0),
-        (Role::Start, "22:00", "2026-10-25T21:00:00Z", 1),
+        (Role::Start, "22:00", "2026-10-25T21:00:00Z", 0),
         (Role::Expiry, "22:00", "2026-10-25T21:00:00Z", 0),
         (Role::Expiry, "08:00", "2026-10-26T07:00:00Z", 1),
     ] {
@@ -169,8 +182,7 @@ fn an_expiry_counts_from_now() {
         assert_eq!(expiry(text).at.to_string(), "2027-01-23T13:30:00Z", "{text}");
     }
     assert_eq!(expiry("+6mo").at.to_string(), "2027-04-25T12:30:00Z");
-    assert_eq!(expiry("+6m").at.to_string(), "2026-10-25T13:36:00Z");
-    assert_eq!(expiry("+6m").notes, ["`+6m` means 6 minutes; for months write +6mo"]);
+    assert_eq!(expiry("+6min").at.to_string(), "2026-10-25T13:36:00Z");
 }
 
 #[test]

@@ -111,8 +111,11 @@ fn words(text: &str) -> Vec<String> {
     let text = text.replace(", ", " ").replace(['(', ')', '[', ']'], " ");
     let mut words: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
-        if let (Some(last), "am" | "pm") = (words.last_mut(), word) {
-            last.push_str(word);
+        // A journal's column for AM and PM may follow a time that has an offset.
+        if matches!(word, "am" | "pm")
+            && let Some(time) = words.iter_mut().rfind(|earlier| !earlier.starts_with(['+', '-']))
+        {
+            time.push_str(word);
             continue;
         }
         let is_time = |(date, time): &(&str, &str)| time.contains(':') && !date.contains(char::is_alphabetic);

@@ -25,6 +25,10 @@ pub enum UrlError {
     NotIpv4,
     #[error("has an IPv6 address without brackets around it")]
     Brackets,
+    #[error(
+        "contains `&amp;`, as web pages write `&`: write `&`, or `&amp%3B` if the camera needs just that"
+    )]
+    Escaped,
     #[error("has no host")]
     NoHost,
     #[error("is not a URL ({0})")]
@@ -102,6 +106,13 @@ pub fn read(typed: &str, scheme: &str) -> Result<Noted<Url>, UrlError> {
             .then(|| "may contain a password before its `@`; if so, remove the login".to_owned()),
     ];
     Ok(Noted { value: url, notes: notes.into_iter().flatten().collect() })
+}
+
+/// Like [`read`], for a camera's URL that somebody has just entered. A device ignores the parameter after `&amp;`, and would
+/// send another channel or stream.
+pub fn read_entered(typed: &str, scheme: &str) -> Result<Noted<Url>, UrlError> {
+    let url = read(typed, scheme)?;
+    if typed.contains("&amp;") { Err(UrlError::Escaped) } else { Ok(url) }
 }
 
 /// For configurations and catalogs: what the releases 2be55a4 and 1928378e ran with gets a note instead of an error.

@@ -15,6 +15,7 @@ fn ordinary_spellings_are_one_url() {
     assert_eq!(rtsp("fd00::1"), Ok(("rtsp://[fd00::1]".to_owned(), 0)));
     assert_eq!(rtsp("rtsp://[fd00::1]:554/a@b"), Ok(("rtsp://[fd00::1]:554/a@b".to_owned(), 0)));
     assert_eq!(rtsp("rtsp://10.0.0.5/a?b=1&amp;c=2").unwrap().1, 1);
+    assert_eq!(read_entered("rtsp://10.0.0.5/a?b=1&amp;c=2", "rtsp"), Err(UrlError::Escaped));
 }
 
 #[test]
