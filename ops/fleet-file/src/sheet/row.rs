@@ -64,10 +64,15 @@ pub(super) fn folded(name: &str) -> String {
     input::pasted::plain(name).to_lowercase()
 }
 
+/// Whether a spreadsheet has saved this for a formula that has failed.
+pub(super) fn is_formula_error(text: &str) -> bool {
+    ERRORS.contains(&text) || (text.starts_with("Err:5") && text.len() == 7)
+}
+
 /// Refuses what a spreadsheet has put in the place of what was typed.
 pub(super) fn check_unspoilt(text: &str) -> Result<(), String> {
     let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| b"0123456789.,".contains(&byte));
-    if ERRORS.contains(&text) || (text.starts_with("Err:5") && text.len() == 7) {
+    if is_formula_error(text) {
         return Err("holds the error of a formula: format the cell as text, and type it again".into());
     }
     match text.split_once("E+") {

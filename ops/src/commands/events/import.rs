@@ -8,12 +8,14 @@ use api::status::human;
 use fleet_file::sheet::{
     ColumnChoice, DateOrder, DecimalMark, Journal, JournalColumn, JournalOptions, read_journal,
 };
+use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::upload::{Uploaded, upload};
 use crate::client::{Client, clean};
 use crate::commands::print_answer;
+use crate::commands::range::zone_of_site;
 
 #[derive(clap::Args, Clone, Debug)]
 #[command(next_help_heading = "Importing a journal")]
@@ -36,21 +38,29 @@ pub(super) struct ImportArgs {
     /// Whether day or month comes first, if the file leaves that open
     #[arg(long, requires = "import", value_name = "ORDER", value_parser = ["dmy", "mdy"])]
     date_order: Option<String>,
+    /// The site's time zone, if the token may not ask for it; it places the rows of the hour that comes twice in autumn
+    #[arg(long, requires = "import", value_name = "ZONE", value_parser = zone)]
+    site_zone: Option<TimeZone>,
+}
+
+fn zone(name: &str) -> Result<TimeZone, &'static str> {
+    input::zone::named(name.trim()).ok_or("write a time zone such as Europe/Berlin")
 }
 
 /// The result for `--json`, with how the journal was read.
 #[derive(Serialize)]
-struct Report<'a, T> {
+struct Report<T> {
     #[serde(flatten)]
     result: T,
     columns: Vec<Value>,
-    warnings: &'a [String],
+    /// It is empty, since whatever is in doubt is refused. Scripts read it.
+    warnings: [String; 0],
 }
 
-impl<'a, T> Report<'a, T> {
-    fn of(journal: &'a Journal, result: T) -> Self {
+impl<T> Report<T> {
+    fn of(journal: &Journal, result: T) -> Self {
         let column = |JournalColumn { header, meaning, field, .. }: &JournalColumn| json!({ "header": header, "meaning": meaning.name(), "field": field });
-        Self { result, columns: journal.columns.iter().map(column).collect(), warnings: &journal.warnings }
+        Self { result, columns: journal.columns.iter().map(column).collect(), warnings: [] }
     }
 }
 
@@ -70,13 +80,15 @@ impl ImportArgs {
             kind: kind.cloned(),
             columns: self.columns.clone(),
         };
-        let journal = fleet_file::read_bytes(file).and_then(|bytes| read_journal(&bytes, &options));
+        let journal = fleet_file::read_bytes(file).and_then(|bytes| {
+            let mut journal = read_journal(&bytes, &options)?;
+            journal.value.place_repeated_hour(self.site_zone.as_ref()).map(|()| journal)
+        });
         let journal =
             journal.map_err(|mistakes| anyhow!("nothing of {} is imported:\n{mistakes}", file.display()))?;
         journal.notes.iter().for_each(|note| eprintln!("note: {}", clean(note)));
         let journal = journal.value;
         journal.columns.iter().for_each(|column| eprintln!("column {}", clean(&column.to_string())));
-        journal.warnings.iter().for_each(|warning| eprintln!("warning: {}", clean(warning)));
         Ok(journal)
     }
 }
@@ -99,11 +111,17 @@ pub(super) fn send(
     journal: &Journal,
     json: bool,
 ) -> anyhow::Result<bool> {
+    let mut journal = journal.clone();
+    // Without the zone, the daemon refuses the rows of an hour that comes twice, and names both spellings.
+    let zone = zone_of_site(site, daemon).ok().flatten();
+    journal
+        .place_repeated_hour(zone.as_ref())
+        .map_err(|mistakes| anyhow!("nothing is imported:\n{mistakes}"))?;
     let done = upload(daemon, &format!("/sites/{site}/cameras/{camera}/events"), &journal.entries)?;
     let Uploaded { added, repeated, refused } = done;
     let text = format!(
         "added {}; {repeated} were there already, and {refused} were refused\n",
         human::count(added, "event")
     );
-    print_answer(json, refused == 0, &Report::of(journal, done), &text)
+    print_answer(json, refused == 0, &Report::of(&journal, done), &text)
 }

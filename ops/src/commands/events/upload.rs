@@ -129,8 +129,8 @@ impl Upload<'_> {
 /// Gives each row its key, which must stay the same in every release. Equal rows are counted, since two sales can be alike.
 fn keyed(entries: &[JournalEntry]) -> Vec<Row> {
     let mut seen = BTreeMap::new();
-    let row = |JournalEntry { line, event }: &JournalEntry| {
-        let content = json!([event.start, event.details.kind, event.details.text, event.details.fields]);
+    let row = |JournalEntry { line, event, key_time, .. }: &JournalEntry| {
+        let content = json!([key_time, event.details.kind, event.details.text, event.details.fields]);
         let hash = blake3::hash(content.to_string().as_bytes()).to_hex();
         let count: &mut u32 = seen.entry(hash).and_modify(|count| *count += 1).or_default();
         Row {

@@ -10,7 +10,7 @@ use crate::mistakes::Findings;
 use crate::sheet::columns::squeezed;
 use crate::sheet::row::Row;
 
-// These lists never grow, since a column that a release has read as a field would then mean something else unasked.
+// A header that joins these lists changes the keys of its journal's rows, so that an overlapping import adds them again.
 const DAY: &[&str] = &["date", "day", "datum", "tag", "fecha", "data"];
 const TIME: &[&str] = &[
     "time",
@@ -28,6 +28,12 @@ const TIME: &[&str] = &[
 ];
 const KIND: &[&str] = &["kind", "type", "transaction_type", "art", "typ", "vorgang", "tipo"];
 const TEXT: &[&str] = &["text", "description", "beschreibung"];
+/// These headers have their meaning unless another column has it.
+const SPARE: [(&[&str], Meaning); 3] = [
+    (&["event_type", "eventtype", "event_kind"], Meaning::Kind),
+    (&["am_pm", "ampm"], Meaning::AmPm),
+    (&["time_zone", "timezone", "tz", "zeitzone", "utc_offset"], Meaning::Zone),
+];
 
 /// What a column is read as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -151,6 +157,21 @@ fn meaning_of(header: &str, choices: &[ColumnChoice]) -> Meaning {
     if is_taken { Meaning::Field } else { own }
 }
 
+/// Returns the meaning of each cell of the header.
+fn meanings_of(header: &Row, choices: &[ColumnChoice]) -> Vec<Meaning> {
+    let mut meanings: Vec<_> = header.cells.iter().map(|cell| meaning_of(cell, choices)).collect();
+    for (names, meaning) in SPARE {
+        let is_spare = |cell: &String| {
+            !choices.iter().any(|choice| choice.is_for(cell))
+                && read_field_name(cell).is_ok_and(|name| names.contains(&name.as_str()))
+        };
+        if let Some(at) = header.cells.iter().position(is_spare).filter(|_| !meanings.contains(&meaning)) {
+            meanings[at] = meaning;
+        }
+    }
+    meanings
+}
+
 /// Rates a row as the header. That has a column for the time, and more names than a title such as `Date: 22 Nov` has.
 pub(super) fn rate_header(cells: &[String], choices: &[ColumnChoice]) -> usize {
     let is_time = |meaning| matches!(meaning, Meaning::Date | Meaning::Time);
@@ -167,8 +188,7 @@ pub(super) fn read(header: &Row, choices: &[ColumnChoice], findings: &mut Findin
         findings.mistake(header.line, format!("there is no column `{}`", excerpt(&choice.header)));
     }
     let mut columns: Vec<JournalColumn> = Vec::new();
-    for cell in &header.cells {
-        let meaning = meaning_of(cell, choices);
+    for (cell, meaning) in header.cells.iter().zip(meanings_of(header, choices)) {
         let field = match (meaning == Meaning::Field).then(|| read_field_name(cell)).transpose() {
             Ok(field) => field,
             Err(why) => {

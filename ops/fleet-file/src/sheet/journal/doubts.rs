@@ -8,7 +8,7 @@ use wire::text::excerpt;
 
 use super::columns::{JournalColumn, Meaning};
 use super::{JournalEntry, one_line, times, without_accents};
-use crate::sheet::row::Row;
+use crate::sheet::row::{Row, is_formula_error, letters};
 
 /// A column is judged by this many of its different values. One of kinds has fewer.
 const VALUES_MAX: usize = 64;
@@ -34,20 +34,22 @@ const KIND_ENDINGS: &[&str] =
 /// The beginnings of names such as `payment_type`, which are about something else than the event.
 const OTHER_SUBJECTS: &[&str] =
     &["pay", "card", "tender", "tax", "item", "product", "customer", "zahl", "karte"];
-const ZONE_NAMES: &[&str] = &["time_zone", "timezone", "tz", "zeitzone", "utc_offset"];
 
-/// Returns a warning for each such column to which the user hasn't given a meaning.
+/// Returns a mistake for each such column to which the user hasn't given a meaning.
 pub(super) fn find(columns: &[JournalColumn], rows: &[Row], usual_kind: &str) -> Vec<String> {
     let place_of = |meaning| columns.iter().position(|column| column.meaning == meaning);
     let has_usual_kinds = place_of(Meaning::Kind).is_some_and(|at| has_a_kind(&values(rows, at)));
     let doubt = |(at, column): (usize, &JournalColumn)| {
-        let name = column.field.as_deref().filter(|_| !column.is_chosen)?;
+        if column.is_chosen || !matches!(column.meaning, Meaning::Field | Meaning::Ignore) {
+            return None;
+        }
+        let name = column.field.as_deref().unwrap_or_default();
         let values = values(rows, at);
         let all_are = |is_so: fn(&str) -> bool| !values.is_empty() && values.iter().all(|value| is_so(value));
         let lacks = |meaning| place_of(meaning).is_none();
         let (meant, effect) = if lacks(Meaning::AmPm) && all_are(times::is_am_or_pm) {
             (Meaning::AmPm, "a time such as 2:05 counts as one at night".to_owned())
-        } else if lacks(Meaning::Zone) && (ZONE_NAMES.contains(&name) || all_are(times::is_zone)) {
+        } else if lacks(Meaning::Zone) && all_are(times::is_zone) {
             (Meaning::Zone, "the times count as the site's".to_owned())
         } else if lacks(Meaning::Time) && all_are(times::is_time_of_day) {
             (Meaning::Time, "its times aren't those of the events".to_owned())
@@ -58,6 +60,12 @@ pub(super) fn find(columns: &[JournalColumn], rows: &[Row], usual_kind: &str) ->
         } else {
             return None;
         };
+        if column.field.is_none() {
+            return Some(format!(
+                "column {} has no header, so {effect}: give it one, or remove it",
+                letters(at)
+            ));
+        }
         let header = &column.header;
         Some(format!(
             "`{header}` is only a field, so {effect}: give --column '{header}={}', or '{header}=field' if that is right",
@@ -67,20 +75,26 @@ pub(super) fn find(columns: &[JournalColumn], rows: &[Row], usual_kind: &str) ->
     columns.iter().enumerate().filter_map(doubt).collect()
 }
 
-/// Returns a warning for each field that is a number in most rows and text in others, such as `#DIV/0!`.
+/// Returns a mistake for each field that has the error of a formula, such as `#DIV/0!`, or other text among amounts. A
+/// field has amounts if most of its values are numbers, or if one has a fraction.
 pub(super) fn text_among_numbers(columns: &[JournalColumn], entries: &[JournalEntry]) -> Vec<String> {
     let doubt = |column: &JournalColumn| {
         let name = column.field.as_deref().filter(|_| !column.is_chosen)?;
         let mut numbers = 0;
+        let mut has_fraction = false;
         let mut texts = Vec::new();
-        for JournalEntry { line, event } in entries {
+        for JournalEntry { line, event, .. } in entries {
             match event.details.fields.get(name) {
                 Some(FieldValue::Text(text)) => texts.push((line, text)),
-                Some(_) => numbers += 1,
+                Some(FieldValue::Number(number)) => {
+                    numbers += 1;
+                    has_fraction |= number.is_f64();
+                }
                 None => {}
             }
         }
-        let (line, text) = texts.first().filter(|_| texts.len() < numbers)?;
+        let (line, text) =
+            texts.iter().find(|(_, text)| has_fraction || texts.len() < numbers || is_formula_error(text))?;
         let header = &column.header;
         Some(format!(
             "`{header}` is text in {} of {} rows, such as `{}` on line {line}, and a search by amount misses those: \

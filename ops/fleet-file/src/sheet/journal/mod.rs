@@ -5,17 +5,20 @@
 mod amounts;
 mod columns;
 mod doubts;
+mod order;
 #[cfg(test)]
 mod tests;
 mod times;
 
 use api::events::{EventDetails, NewEvent, read_kind};
 use input::Noted;
+pub use input::amount::DecimalMark;
+use input::time::{Moment, spell_offset};
+use jiff::tz::{AmbiguousOffset, TimeZone};
 
 use super::grid::{Grid, Header};
 use super::row::{Row, is_word_for_totals, letters};
-use crate::mistakes::{Findings, Mistake, Mistakes};
-pub use amounts::DecimalMark;
+use crate::mistakes::{Findings, Mistakes};
 pub use columns::{ColumnChoice, JournalColumn, Meaning};
 pub use times::DateOrder;
 
@@ -38,6 +41,23 @@ pub struct JournalEntry {
     pub line: usize,
     /// Its start has no zone unless the file has one, and is then the site's time.
     pub event: NewEvent,
+    /// The time in the row's key. It is the start as the file has it, whether or not the site's zone is known, except for a
+    /// time that clocks show for the second time.
+    pub key_time: String,
+    time: Moment,
+}
+
+impl JournalEntry {
+    /// Returns what its time may mean. Without a zone of its own, that takes the site's.
+    fn meanings(&self, of_site: Option<&TimeZone>) -> Option<order::Meanings> {
+        let Some(local) = self.time.local else {
+            return Some([self.time.at, self.time.second.unwrap_or(self.time.at)]);
+        };
+        let ambiguous = of_site?.to_ambiguous_timestamp(local);
+        let first = ambiguous.compatible().ok()?;
+        let comes_twice = matches!(ambiguous.offset(), AmbiguousOffset::Fold { .. });
+        Some([first, if comes_twice { ambiguous.later().ok()? } else { first }])
+    }
 }
 
 /// The events of a journal, and how they were read.
@@ -46,8 +66,45 @@ pub struct Journal {
     pub entries: Vec<JournalEntry>,
     /// The columns that have a header.
     pub columns: Vec<JournalColumn>,
-    /// Remarks on columns that may mean more than they are read as.
-    pub warnings: Vec<String>,
+}
+
+impl Journal {
+    /// Gives the rows of an hour that comes twice their true time. Fails with those that the journal's order doesn't settle.
+    /// Without the site's zone, it does that only for rows that name their own.
+    pub fn place_repeated_hour(&mut self, of_site: Option<&TimeZone>) -> Result<(), Mistakes> {
+        let known = self
+            .entries
+            .iter_mut()
+            .filter_map(|entry| entry.meanings(of_site).map(|meanings| (meanings, entry)));
+        let (meanings, entries): (Vec<_>, Vec<_>) = known.unzip();
+        let mut findings = Findings::default();
+        for ((entry, [first, second]), settled) in
+            entries.into_iter().zip(meanings.clone()).zip(order::settle(&meanings))
+        {
+            match settled {
+                _ if first == second => {}
+                Some(at) => {
+                    entry.event.start = Some(at.to_string());
+                    if at == second {
+                        entry.key_time = at.to_string();
+                    }
+                    entry.time.at = at;
+                    entry.time.local = None;
+                    entry.time.second = None;
+                }
+                None => {
+                    let zone = entry.time.local.and(of_site).unwrap_or(&entry.time.zone);
+                    let [first, second] = [first, second].map(|at| spell_offset(zone.to_offset(at)));
+                    let advice =
+                        format!("write {first} after it for the first time, or {second} for the second");
+                    let cause =
+                        "clocks show its time twice, and the order of the rows doesn't tell which is meant";
+                    findings.mistake(entry.line, format!("{cause}: {advice}"));
+                }
+            }
+        }
+        findings.check()
+    }
 }
 
 /// Fails with all mistakes, so that a journal is taken whole or not at all.
@@ -73,20 +130,21 @@ pub fn read_journal(bytes: &[u8], options: &JournalOptions) -> Result<Noted<Jour
     let options = options.settled_by(&rows, &columns);
     let mut entries = Vec::new();
     for row in &rows {
-        match event_in(row, &columns, &options) {
-            Ok(event) => entries.push(JournalEntry { line: row.line, event }),
+        match entry_of(row, &columns, &options) {
+            Ok(entry) => entries.push(entry),
             Err(why) => findings.mistake(row.line, why),
         }
     }
-    let mut warnings = doubts::find(&columns, &rows, options.kind.as_deref().unwrap_or(KIND_BY_DEFAULT));
-    if let Err(mut mistakes) = findings.check() {
-        // A column that isn't understood may be the cause.
-        mistakes.found.extend(warnings.into_iter().map(|message| Mistake { line: None, message }));
-        return Err(mistakes);
+    let mut doubts = doubts::find(&columns, &rows, options.kind.as_deref().unwrap_or(KIND_BY_DEFAULT));
+    doubts.extend(doubts::text_among_numbers(&columns, &entries));
+    for doubt in doubts {
+        findings.mistake(header.line, doubt);
     }
-    warnings.extend(doubts::text_among_numbers(&columns, &entries));
+    findings.check()?;
     columns.retain(|column| column.header.contains(char::is_alphanumeric));
-    findings.conclude(Journal { entries, columns, warnings })
+    let mut journal = Journal { entries, columns };
+    journal.place_repeated_hour(None)?;
+    findings.conclude(journal)
 }
 
 impl JournalOptions {
@@ -144,7 +202,7 @@ fn is_caption(row: &Row, columns: &[JournalColumn]) -> bool {
         && (is_remark || (is_sum && !time_in(row, columns).contains(|letter: char| letter.is_ascii_digit())))
 }
 
-fn event_in(row: &Row, columns: &[JournalColumn], options: &JournalOptions) -> Result<NewEvent, String> {
+fn entry_of(row: &Row, columns: &[JournalColumn], options: &JournalOptions) -> Result<JournalEntry, String> {
     if row.has_open_quote {
         return Err("a quote isn't closed".to_owned());
     }
@@ -171,8 +229,10 @@ fn event_in(row: &Row, columns: &[JournalColumn], options: &JournalOptions) -> R
         }
     }
     details.check()?;
-    let start = times::read(&time_in(row, columns), zone_in(row, columns).as_deref(), options.date_order)?;
-    Ok(NewEvent { details, start: Some(start), end: None })
+    let time = times::read(&time_in(row, columns), zone_in(row, columns).as_deref(), options.date_order)?;
+    let start = time.local.map_or_else(|| time.at.to_string(), |local| local.to_string());
+    let event = NewEvent { details, start: Some(start.clone()), end: None };
+    Ok(JournalEntry { line: row.line, event, key_time: start, time })
 }
 
 /// A kind has only the letters a to z, and a journal may say `Rückgabe` or `Ref.`.

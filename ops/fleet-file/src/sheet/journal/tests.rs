@@ -36,14 +36,21 @@ fn a_journal_in_another_encoding_is_refused_until_that_is_named() {
 }
 
 #[test]
-fn text_in_a_column_of_amounts_gets_a_warning_unless_the_column_is_named_a_field() {
-    let text =
-        "time;total;cashier\n2026-11-22 09:00;5;7\n2026-11-22 09:01;#DIV/0!;Jana\n2026-11-22 09:02;6;Mia\n";
-    let warnings = |options| read_journal(text.as_bytes(), &options).unwrap().value.warnings;
-    let [warning] = &warnings(JournalOptions::default())[..] else { panic!("not one warning") };
-    assert!(warning.starts_with("`total` is text in 1 of 3 rows, such as `#DIV/0!` on line 3,"), "{warning}");
-    let columns = vec!["total=field".parse().unwrap()];
-    assert!(warnings(JournalOptions { columns, ..JournalOptions::default() }).is_empty());
+fn text_in_a_column_of_amounts_is_refused_unless_the_column_is_named_a_field() {
+    for (totals, cause) in [
+        (["5", "#DIV/0!", "6"], "`total` is text in 1 of 3 rows, such as `#DIV/0!` on line 3,"),
+        (["#N/A", "#N/A", "6"], "such as `#N/A` on line 2,"),
+        (["open", "open", "6,50"], "such as `open` on line 2,"),
+    ] {
+        let rows = totals
+            .iter()
+            .zip(["7", "Jana", "Mia"])
+            .map(|(total, cashier)| format!("2026-11-22 09:00;{total};{cashier}\n"));
+        let text = format!("time;total;cashier\n{}", rows.collect::<String>());
+        let refusal = read(&text, &JournalOptions::default()).unwrap_err();
+        assert!(refusal.contains(cause), "{refusal}");
+        assert_eq!(read(&text, &choosing(&["total=field"])).unwrap().len(), 3);
+    }
 }
 
 #[test]
@@ -83,32 +90,75 @@ fn choosing(choices: &[&str]) -> JournalOptions {
     JournalOptions { columns, ..JournalOptions::default() }
 }
 
-/// Returns the choice that each warning advises.
+/// Returns each choice that a refusal advises.
 fn advice(text: &str, choices: &[&str]) -> Vec<String> {
-    let warnings = read_journal(text.as_bytes(), &choosing(choices)).unwrap().value.warnings;
-    let advised = |warning: &String| {
-        let (_, rest) = warning.split_once("--column '").unwrap();
-        rest.split_once('\'').unwrap().0.to_owned()
-    };
-    warnings.iter().map(advised).collect()
+    let refusal = read(text, &choosing(choices)).err().unwrap_or_default();
+    let advised = |rest: &str| rest.split_once('\'').unwrap().0.to_owned();
+    refusal.split("--column '").skip(1).map(advised).collect()
 }
 
 #[test]
-fn a_column_gets_no_meaning_unasked_but_a_warning_names_the_option_that_gives_it() {
+fn columns_for_the_kind_the_half_of_the_day_and_the_zone_are_read() {
     let text = "Date,Time,AM/PM,Time Zone,Event Type,Total\n\
                 11/22/2026,2:05,PM,America/Chicago,Refund,5\n11/22/2026,12:10,AM,EST,Sale,7\n";
     assert_eq!(
-        read(text, &choosing(&[])).unwrap()[0],
-        "2026-11-22T02:05:00 sale: am_pm PM, event_type Refund, time_zone America/Chicago, total 5"
-    );
-    let advised = ["AM/PM=am-pm", "Time Zone=zone", "Event Type=kind"];
-    assert_eq!(advice(text, &[]), advised);
-    assert_eq!(
-        read(text, &choosing(&advised)).unwrap(),
+        read(text, &choosing(&[])).unwrap(),
         ["2026-11-22T20:05:00Z refund: total 5", "2026-11-22T05:10:00Z sale: total 7"]
     );
-    assert!(advice(text, &advised).is_empty());
-    assert!(advice(text, &["am pm=field", "time_zone=IGNORE", "Event Type = field"]).is_empty());
+    assert_eq!(
+        read(text, &choosing(&["am pm=field", "time_zone=IGNORE", "Event Type = field"])).unwrap()[0],
+        "2026-11-22T02:05:00 sale: am_pm PM, event_type Refund, total 5"
+    );
+    for (text, cause) in [
+        (
+            "Time,TZ\n2026-07-01 14:05,EST\n",
+            "`EST` is out of season on that day: write -05:00 or America/New_York",
+        ),
+        ("Time,,Total\n2026-07-01 2:05,PM,5\n", "column B has no header"),
+    ] {
+        let refusal = read(text, &choosing(&[])).unwrap_err();
+        assert!(refusal.contains(cause), "{refusal}");
+    }
+}
+
+/// Returns the times of day in UTC of a journal from the night in which Berlin's clocks go back, at 01:00 UTC.
+fn placed(times: &[&str]) -> Result<Vec<String>, String> {
+    let rows: String = times.iter().map(|time| format!("25.10.2026;{time}\n")).collect();
+    let text = format!("Date;Time\n{rows}");
+    let mut journal = read_journal(text.as_bytes(), &JournalOptions::default()).unwrap().value;
+    let berlin = input::zone::named("Europe/Berlin").unwrap();
+    journal.place_repeated_hour(Some(&berlin)).map_err(|mistakes| mistakes.to_string())?;
+    let now = jiff::Timestamp::UNIX_EPOCH.to_zoned_datetime(berlin);
+    let sent = |entry: &JournalEntry| {
+        let start = entry.event.start.as_deref().unwrap();
+        input::time::read(start, input::time::Role::Start, &now).unwrap().at.strftime("%H:%M").to_string()
+    };
+    Ok(journal.entries.iter().map(sent).collect())
+}
+
+#[test]
+fn rows_of_the_hour_that_comes_twice_are_placed_by_their_order_or_refused() {
+    let mut times = ["01:50", "02:20", "02:50", "02:05", "02:40", "03:10"];
+    let mut expected = ["23:50", "00:20", "00:50", "01:05", "01:40", "02:10"];
+    assert_eq!(placed(&times).unwrap(), expected);
+    times.reverse();
+    expected.reverse();
+    assert_eq!(placed(&times).unwrap(), expected);
+    assert_eq!(placed(&["01:50", "02:20 +01:00", "02:40"]).unwrap(), ["23:50", "01:20", "01:40"]);
+    for open in [&["01:50", "02:20", "03:10"][..], &["02:50", "02:05"], &["03:10", "02:50", "02:05", "04:00"]]
+    {
+        let refusal = placed(open).unwrap_err();
+        assert!(refusal.contains("write +02:00 after it for the first time, or +01:00"), "{refusal}");
+    }
+}
+
+#[test]
+fn rows_with_a_zone_of_their_own_are_placed_too_and_the_second_hour_has_keys_of_its_own() {
+    let rows = ["01:50", "02:40", "02:45", "02:40"].map(|time| format!("2026-10-25 {time},Europe/Berlin\n"));
+    let text = format!("Time,TZ\n{}", rows.concat());
+    let entries = read_journal(text.as_bytes(), &JournalOptions::default()).unwrap().value.entries;
+    assert_eq!(entries[3].event.start.as_deref(), Some("2026-10-25T01:40:00Z"));
+    assert_ne!(entries[1].key_time, entries[3].key_time);
 }
 
 #[test]

@@ -1,27 +1,30 @@
 //! The times of a journal. Unlike a typed one, a day such as `03/04/26` can be read by the others of its file.
 
-use input::time::{Moment, Role};
+use input::time::{Moment, Role, spell_offset};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use wire::text::excerpt;
 
-/// The abbreviations that stand for one offset wherever tills use them. `CST`, `BST` and `IST` have several meanings.
-const ABBREVIATIONS: [(&str, &str); 14] = [
-    ("WET", "+00:00"),
-    ("WEST", "+01:00"),
-    ("CET", "+01:00"),
-    ("CEST", "+02:00"),
-    ("MEZ", "+01:00"),
-    ("MESZ", "+02:00"),
-    ("EET", "+02:00"),
-    ("EEST", "+03:00"),
-    ("EST", "-05:00"),
-    ("EDT", "-04:00"),
-    ("MST", "-07:00"),
-    ("MDT", "-06:00"),
-    ("PST", "-08:00"),
-    ("PDT", "-07:00"),
+/// The abbreviations that stand for one offset wherever tills use them, each with a zone that tells in which season.
+/// `CST`, `BST` and `IST` have several meanings.
+const ABBREVIATIONS: [(&str, &str, &str); 14] = [
+    ("WET", "+00:00", "Europe/Lisbon"),
+    ("WEST", "+01:00", "Europe/Lisbon"),
+    ("CET", "+01:00", "Europe/Berlin"),
+    ("CEST", "+02:00", "Europe/Berlin"),
+    ("MEZ", "+01:00", "Europe/Berlin"),
+    ("MESZ", "+02:00", "Europe/Berlin"),
+    ("EET", "+02:00", "Europe/Athens"),
+    ("EEST", "+03:00", "Europe/Athens"),
+    ("EST", "-05:00", "America/New_York"),
+    ("EDT", "-04:00", "America/New_York"),
+    ("MST", "-07:00", "America/Denver"),
+    ("MDT", "-06:00", "America/Denver"),
+    ("PST", "-08:00", "America/Los_Angeles"),
+    ("PDT", "-07:00", "America/Los_Angeles"),
 ];
+
+const SITES_TIME: &str = "give --column 'HEADER=ignore' if the times are the site's";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DateOrder {
@@ -67,8 +70,8 @@ impl DateOrder {
     }
 }
 
-/// Returns a time in one form, however it was written. `zone` applies unless the time names its own.
-pub(super) fn read(written: &str, zone: Option<&str>, order: Option<DateOrder>) -> Result<String, String> {
+/// Reads the time of a row. `zone` applies unless the time names its own.
+pub(super) fn read(written: &str, zone: Option<&str>, order: Option<DateOrder>) -> Result<Moment, String> {
     let mut text = input::pasted::plain(written);
     if let Some(numeric @ Numeric { first, second, year, rest, .. }) = Numeric::of(&text) {
         let (month, day) = match order.or(numeric.order()) {
@@ -92,13 +95,29 @@ pub(super) fn read(written: &str, zone: Option<&str>, order: Option<DateOrder>) 
     if let Some(zone) = zone.filter(|_| moment.local.is_some()) {
         moment = in_zone(&text, zone).ok_or_else(|| {
             let zone = excerpt(zone);
-            format!("`{zone}` names no single time zone: write one such as Europe/Berlin, +01:00 or UTC")
+            format!("`{zone}` names no single time zone: write one such as Europe/Berlin, +01:00 or UTC, or {SITES_TIME}")
         })?;
+        check_season(zone, moment.at)?;
     }
     match moment.at.to_zoned_datetime(TimeZone::UTC).year() >= 2000 {
-        true => Ok(moment.local.map_or_else(|| moment.at.to_string(), |local| local.to_string())),
+        true => Ok(moment),
         false => Err(incomplete()),
     }
+}
+
+/// Refuses an abbreviation such as `EST` in summer, since some tills write it all year for the time on their clock.
+fn check_season(zone: &str, at: Timestamp) -> Result<(), String> {
+    let Some((name, offset, home)) = abbreviation(zone) else { return Ok(()) };
+    match input::zone::named(home).is_none_or(|home| spell_offset(home.to_offset(at)) == offset) {
+        true => Ok(()),
+        false => {
+            Err(format!("`{name}` is out of season on that day: write {offset} or {home}, or {SITES_TIME}"))
+        }
+    }
+}
+
+fn abbreviation(zone: &str) -> Option<(&'static str, &'static str, &'static str)> {
+    ABBREVIATIONS.into_iter().find(|(name, ..)| zone.eq_ignore_ascii_case(name))
 }
 
 /// Whether a value is surely a time zone. A number with a sign, such as `-5`, may be an amount.
@@ -116,13 +135,12 @@ pub(super) fn is_time_of_day(value: &str) -> bool {
 }
 
 fn in_zone(time: &str, zone: &str) -> Option<Moment> {
-    let abbreviated = ABBREVIATIONS.iter().find(|(name, _)| zone.eq_ignore_ascii_case(name));
-    let zone = abbreviated.map_or(zone, |(_, offset)| offset);
+    let zone = abbreviation(zone).map_or(zone, |(_, offset, _)| offset);
     moment_of(&format!("{time} {zone}")).ok().filter(|moment| moment.local.is_none())
 }
 
 fn moment_of(text: &str) -> Result<Moment, String> {
     // A time that counts from now ends up near 1970.
     let never = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
-    input::time::read(text, Role::Start, &never).map_err(|error| error.to_string())
+    input::time::read_either(text, Role::Start, &never).map_err(|error| error.to_string())
 }
