@@ -9,6 +9,9 @@ use crate::partner::PARTNER;
 const HEADER_BYTES_MAX: usize = 200;
 /// The keys that are everyday words. A list of shops may have such a column, or one like it, for another purpose.
 const EVERYDAY_KEYS: &[&str] = &["hours", "encrypt"];
+/// The headers for those keys that no other list would have, without spaces and signs.
+const DISTINCT_HEADERS: [(&str, &str); 3] =
+    [("recordinghours", "hours"), ("siterecordinghours", "sitehours"), ("encryptfootage", "encrypt")];
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Column {
@@ -63,7 +66,8 @@ impl Column {
         }
         let typed = squeezed(header);
         let synonym = SYNONYMS.iter().find(|(_, others)| others.contains(&typed.as_str()));
-        let name = synonym.map_or(typed.as_str(), |(name, _)| name);
+        let distinct = DISTINCT_HEADERS.iter().find(|(header, _)| *header == typed).map(|(_, key)| *key);
+        let name = distinct.or(synonym.map(|(name, _)| *name)).unwrap_or(&typed);
         let among = |keys: &[&'static str], name: &str| {
             keys.iter().copied().find(|key| key.bytes().filter(|byte| *byte != b'_').eq(name.bytes()))
         };
@@ -110,6 +114,12 @@ impl Column {
     }
 }
 
+/// Whether a header can only be meant for Holdfast, although its key is an everyday word.
+pub(super) fn is_distinct(header: &str) -> bool {
+    let typed = squeezed(header);
+    DISTINCT_HEADERS.iter().any(|(distinct, _)| *distinct == typed)
+}
+
 /// What a header may mean if no other column does.
 pub(super) fn spare_meaning(header: &str) -> Option<Column> {
     const SITES: &[&str] =
@@ -150,14 +160,16 @@ pub struct ColumnChoices {
 
 /// Returns the key that an unknown header must be a misspelling of.
 pub(super) fn misspelt(name: &str) -> Option<&'static str> {
-    let mut known = [CAMERA, LOGIN, FOOTAGE, SETTINGS, &["camera", "password", "camera_networks"]].concat();
+    let others = ["camera", "password", "camera_networks", "recording_hours", "encrypt_footage"];
+    let mut known = [CAMERA, LOGIN, FOOTAGE, SETTINGS, &others].concat();
     known.retain(|key| !EVERYDAY_KEYS.contains(key));
     closest_key(name, &known)
 }
 
-/// Returns the key that an unknown header resembles, although it may well be a word of its own, as `Encrypted` is.
+/// Returns the header that an unknown one resembles, although it may well be a word of its own, as `Encrypted` is.
 pub(super) fn resembled(name: &str) -> Option<&'static str> {
-    closest_key(name, EVERYDAY_KEYS)
+    let key = closest_key(name, EVERYDAY_KEYS)?;
+    Some(if key == "hours" { "Recording Hours" } else { "Encrypt Footage" })
 }
 
 /// Short names resemble too many words: `date` is not `name`, and `size` is not `site`.

@@ -100,8 +100,7 @@ pub(crate) fn read(
 
     let mut file = FleetFile { passwords: found.sources, ..FleetFile::default() };
     file.fleet.sites = found.sites.into_iter().map(|draft| draft.finish(findings)).collect();
-    // These come first, since only the first notes are shown.
-    findings.notes.splice(0..0, effects::warnings(&header, &columns, &file));
+    effects::check(&header, &columns, &file, findings);
     for (outcome, ids) in networks::propose(&mut file.fleet.sites) {
         let shown = ids[..ids.len().min(NAMED_MAX)].join(", ");
         let more = (ids.len() > NAMED_MAX).then(|| format!(" and {} more", ids.len() - NAMED_MAX));

@@ -8,7 +8,7 @@ use catalog::settings::FootageSettings;
 use input::secret;
 use wire::text::excerpt;
 
-use super::columns::Column;
+use super::columns::{Column, is_distinct};
 use super::ids::slug;
 use super::login::{self, UrlLogin};
 use super::row::{Row, check_unspoilt, content, folded, letters};
@@ -109,7 +109,7 @@ impl Collector<'_> {
                 Ok(doubts) => doubts
                     .iter()
                     .for_each(|doubt| self.findings.note(row.line, format!("{}: {doubt}", name()))),
-                Err(why) if column.is_everyday_word() => {
+                Err(why) if column.is_everyday_word() && !is_distinct(&self.header.cells[at]) => {
                     let advice = "if the column means something else, give --ignore";
                     self.findings.mistake(row.line, format!("{0} {why}; {advice} '{0}'", name()));
                 }
