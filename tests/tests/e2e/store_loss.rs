@@ -40,6 +40,12 @@ fn second_in_store(cluster: &Cluster) -> anyhow::Result<Period> {
     Ok((from, from + Duration::from_secs(1)))
 }
 
+fn export_at_once(cluster: &Cluster, node: &Daemon, (from, to): Period) -> anyhow::Result<()> {
+    let file = cluster.dir().join("fetched.mp4");
+    let range = format!("--from {} --to {}", rfc3339(from), rfc3339(to));
+    node.holdfast(&format!("export {CAMERA} {range} -o {}", file.display())).map(drop)
+}
+
 fn refusal(node: &Daemon, command: &str) -> anyhow::Result<String> {
     let printed = node.holdfast_of(None, command)?.json;
     Ok(printed["error"]
@@ -75,8 +81,10 @@ fn a_site_stands_in_for_a_burnt_store_and_refills_its_successor() {
         ensure!(why.contains("isn't lost"), "{why}");
 
         store.take_away()?;
-        await_status(hub, "the store fails", |status| status["state"] == "failing")?;
+        // The hub hasn't noticed that yet.
         hub.holdfast(&format!("fetch {CAMERA} --from {} --to +1s --timeout 60", rfc3339(fetched.0)))?;
+        export_at_once(cluster, hub, fetched)?;
+        await_status(hub, "the store fails", |status| status["state"] == "failing")?;
         await_playable(cluster, hub, fetched)?;
 
         let wrong_key = cluster.dir().join("wrong-key");
@@ -163,11 +171,9 @@ fn every_node_exports_what_was_fetched_while_the_store_is_away() {
         let [asked, dead] = [1, 2].map(|step| &cluster.hubs[(keeper + step) % 3]);
         dead.kill()?;
         store.take_away()?;
-        await_status(asked, "the keeper can't upload", |status| {
-            !status["nodes"][keeper]["report"]["failure"].is_null()
-        })?;
         asked.holdfast(&format!("fetch {CAMERA} --from {} --to +1s --timeout 60", rfc3339(period.0)))?;
         cluster.sites[0].kill()?;
+        export_at_once(cluster, asked, period)?;
         [asked, &cluster.hubs[keeper]].iter().try_for_each(|node| await_playable(cluster, node, period))
     });
 }

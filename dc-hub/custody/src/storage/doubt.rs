@@ -19,6 +19,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(10);
 const WHILE_FAILING_EVERY: Duration = Duration::from_secs(2);
 /// A node that is asked for the store's soundness waits this long for the marker.
 const MARKER_TIMEOUT: Duration = Duration::from_secs(8);
+/// The wait of [`Storage::look_now`]. Another node may be waiting for its caller.
+const LOOK_NOW_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why all sites are compared with the store. The gravest is last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -152,6 +154,23 @@ impl Storage {
         let doubts = self.shared.doubts.lock();
         // A store that is full or read-only answers all the same.
         doubts.has_failed || failure.is_some_and(|failure| doubts.answered_at < Some(failure.since))
+    }
+
+    /// Whether [`Self::is_unreadable`] is known to be up to date as of that time. A node notices a failure only at its next request.
+    pub fn has_looked_since(&self, at: UnixMicros) -> bool {
+        let answered_at = self.shared.doubts.lock().answered_at;
+        self.store().is_none() || self.is_unreadable() || answered_at >= Some(at)
+    }
+
+    /// Brings [`Self::is_unreadable`] up to date, with one request.
+    pub async fn look_now(&self) {
+        let Some(store) = self.store() else { return };
+        let began = wire::clock::wall();
+        let answers =
+            matches!(tokio::time::timeout(LOOK_NOW_TIMEOUT, store.check_marker()).await, Ok(Ok(())));
+        let mut doubts = self.shared.doubts.lock();
+        doubts.has_failed |= !answers;
+        doubts.answered_at = answers.then_some(began);
     }
 
     /// Why the store may lack footage that the hub has acknowledged, by what the full nodes find now.

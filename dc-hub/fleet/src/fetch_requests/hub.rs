@@ -190,7 +190,18 @@ impl HubFetches {
         }))
     }
 
+    /// Stored footage counts as fetched only if the store answers now.
     async fn progress_here(self: Arc<Self>, fetch: FetchRequestRecord) -> Result<FetchProgress, String> {
+        let began = wire::clock::wall();
+        let progress = self.clone().measure(fetch.clone()).await?;
+        if progress.left.segments > 0 || progress.pending || self.storage.has_looked_since(began) {
+            return Ok(progress);
+        }
+        self.storage.look_now().await;
+        self.measure(fetch).await
+    }
+
+    async fn measure(self: Arc<Self>, fetch: FetchRequestRecord) -> Result<FetchProgress, String> {
         let measure = move || {
             let late = self.sites.delay_reason(&fetch.site);
             let losses = losses_of(&self.log.state(), &fetch.site);

@@ -4,7 +4,8 @@
 //! here, and in the hub's object store if it has one. When a site connects, missing segments are requested from it; the index tells which, since ledger
 //! entries are always replicated.
 //!
-//! While the object store fails, only files on this node count, so the site is also asked for stored footage.
+//! While the object store fails, only files on this node count, so the site is also asked for stored footage. A request is
+//! done only after this node has asked the store, which may have failed unnoticed.
 //!
 //! A request is first stored in a file of the node that takes it. In a hub of several nodes it moves from there into the
 //! control log as soon as that can take it: see `hub`.
@@ -281,6 +282,7 @@ impl FetchRequests {
         losses: Losses,
     ) -> Result<FetchProgress> {
         let replicate = self.policies.replicate(&fetch.site, &fetch.stream);
+        let has_looked = self.storage.get().is_none_or(|storage| storage.has_looked_since(fetch.at));
         let is_store_unreadable = self.storage.get().is_some_and(Storage::is_unreadable);
         let look = progress::measure(
             &self.archive,
@@ -298,7 +300,7 @@ impl FetchRequests {
                 self.changed.send_modify(|changes| *changes += 1);
             }
         }
-        if look.is_over() {
+        if look.is_over() && has_looked {
             self.mark_done(fetch);
         }
         Ok(look)
