@@ -4,13 +4,15 @@ use std::io::{Read, Write};
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
+use api::footage::{FileFacts, LeftOut};
 use indicatif::ProgressBar;
+use media::proof::Report;
 use media::seekable::SeekableWriter;
 use serde::Serialize;
 use ureq::http::HeaderMap;
 use url::form_urlencoded::Serializer;
-use wire::UnixMicros;
 use wire::time::rfc3339;
+use wire::{TimeRange, UnixMicros};
 
 use super::camera::{CameraArgs, SelectedStream};
 use super::common::CommonArgs;
@@ -19,8 +21,8 @@ use super::part_file::PartFile;
 use super::range::Range;
 use super::target;
 use super::time::{Clock, FORMS, in_query};
-use super::{bar, coverage, print, print_json, verify};
-use crate::client::{ApiError, Client, Lost, clean};
+use super::{bar, coverage, export_wait, left_out, print, print_json, verify};
+use crate::client::{ApiError, Client, Lost};
 
 const RESTARTS_MAX: usize = 2;
 
@@ -42,7 +44,7 @@ pub struct Args {
     /// Overwrite FILE if it exists
     #[arg(long)]
     force: bool,
-    /// Leave out what is on a hub node that is down, instead of refusing; the file is marked as incomplete
+    /// Leave out what is on a hub node that is down, instead of refusing; the exit status is 1 if anything is left out
     #[arg(long)]
     incomplete: bool,
     /// Export only what this recorder has recorded: site, standby, partner, card, the name of a machine, or the id of a run
@@ -61,9 +63,12 @@ struct Output<T> {
     verified: T,
     asked_from: String,
     asked_to: String,
+    /// Whether the file has all that was recorded of the range.
+    complete: bool,
+    left_out: Vec<LeftOut>,
 }
 
-/// `holdfast export`. Returns whether the file was written and verified.
+/// `holdfast export`. Returns whether the file is verified, and has all that was recorded of the range.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     Range::ask(Some(&args.from), Some(&args.to), &clock, |range| export(args, &range, &clock))
@@ -74,7 +79,8 @@ fn export(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
     let mut part = PartFile::begin(&args.output, args.force)?;
     let camera = args.camera.choose(&target)?;
     let range = range.at_site(&camera.site, &target, clock);
-    download(&target, &camera, range, args, &mut part)
+    export_wait::until_finished(&target, &camera, range);
+    let headers = download(&target, &camera, range, args, &mut part)
         .map_err(|error| explain(error, (&target, &camera), range, clock))?;
 
     // Only a verified file gets the requested name.
@@ -86,37 +92,53 @@ fn export(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
         part.path().clone_into(&mut shown);
         part.keep();
     }
+    let left_out = left_out_of(&report, &camera, &headers);
+    let complete = report.ok && left_out.is_empty();
     if args.common.json {
-        let verified = verify::to_json(&report, &shown, bytes);
-        print_json(&Output { verified, asked_from: rfc3339(range.0), asked_to: rfc3339(range.1) })?;
+        let mut verified = verify::to_json(&report, &shown, bytes);
+        verified["ok"] = complete.into();
+        let asked_from = rfc3339(range.0);
+        let asked_to = rfc3339(range.1);
+        print_json(&Output { verified, asked_from, asked_to, complete, left_out: left_out.clone() })?;
     } else {
         print(&verify::describe(&report, &shown, bytes, clock))?;
     }
-    if report.ok {
-        if let Some(stopped) = report.gaps.iter().find(|gap| gap.state == "stopped") {
-            let at = rfc3339(UnixMicros(stopped.from_us));
-            eprintln!("The export stops early: {}. Export the rest with --from {at}", clean(&stopped.detail));
-        }
-        if report.gaps.iter().any(|gap| matches!(gap.state.as_str(), "tail" | "arriving" | "pending")) {
-            eprintln!("Some footage has not arrived yet; export again later to get it.");
-        }
-        if !report.gaps.is_empty() {
-            let states = report.gaps.iter().map(|gap| gap.state.as_str());
-            Advice::ask(&target, &camera, range, states).lines().for_each(|line| eprintln!("{line}"));
-        }
-        return Ok(true);
+    if !report.ok {
+        eprintln!("holdfast: verification failed; the download is kept with the suffix .part");
+        return Ok(false);
     }
-    eprintln!("holdfast: verification failed; the download is kept with the suffix .part");
-    Ok(false)
+    if !complete {
+        eprint!("holdfast: the export is incomplete\n{}", left_out::describe(&left_out, clock));
+    }
+    if let Some(stopped) = report.gaps.iter().find(|gap| gap.state == "stopped") {
+        eprintln!("Export the rest with --from {}", rfc3339(UnixMicros(stopped.from_us)));
+    }
+    if !report.gaps.is_empty() {
+        let states = report.gaps.iter().map(|gap| gap.state.as_str());
+        Advice::ask(&target, &camera, range, states).lines().for_each(|line| eprintln!("{line}"));
+    }
+    Ok(complete)
 }
 
+/// The gaps of a file in which footage was recorded, or may have been.
+fn left_out_of(report: &Report, camera: &SelectedStream, headers: &HeaderMap) -> Vec<LeftOut> {
+    let lacks_unseen = headers.contains_key("x-holdfast-incomplete");
+    let file = FileFacts { lacks_unseen, has_misdated: !report.clock.is_empty() };
+    LeftOut::joined(report.gaps.iter().filter_map(|gap| {
+        let reason = file.omission(&gap.state, gap.cause.as_deref())?;
+        let time = TimeRange::new(UnixMicros(gap.from_us), UnixMicros(gap.to_us));
+        Some(LeftOut::new(&camera.camera, time, reason, &gap.detail))
+    }))
+}
+
+/// Returns the headers of the answer.
 fn download(
     target: &Client,
     camera: &SelectedStream,
     (from, to): (UnixMicros, UnixMicros),
     args: &Args,
     part: &mut PartFile,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<HeaderMap> {
     let mut query = Serializer::new(String::new());
     query.extend_pairs([("from", in_query(from)), ("to", in_query(to))]);
     query.extend_pairs(args.incomplete.then_some(("incomplete", "true")));
@@ -126,11 +148,11 @@ fn download(
     loop {
         let (headers, body) = target.download(&path)?;
         // From the beginning, since another node's file need not have the same bytes.
-        match save(target, (headers, body), part, args.seekable) {
+        match save(target, (&headers, body), part, args.seekable) {
             Err(error) if error.is::<Lost>() && restarts < RESTARTS_MAX => {
                 eprintln!("note: {error}; starting again")
             }
-            done => return done,
+            done => return done.map(|()| headers),
         }
         restarts += 1;
         part.start_over()?;
@@ -139,11 +161,11 @@ fn download(
 
 fn save(
     target: &Client,
-    (headers, body): (HeaderMap, impl Read),
+    (headers, body): (&HeaderMap, impl Read),
     part: &mut PartFile,
     seekable: bool,
 ) -> anyhow::Result<()> {
-    let (bar, writing) = (progress(target::length(&headers)), format!("write {}", part.path().display()));
+    let (bar, writing) = (progress(target::length(headers)), format!("write {}", part.path().display()));
     let copy = |mut file: &mut dyn Write| {
         let got = target::copy(target, body, &bar, &mut file, &writing)?;
         ensure!(got > 0, "{} sent an empty file", target.base());
@@ -175,6 +197,9 @@ fn explain(
         }
         _ if advice.has_other_stream() => "this range is here only in another stream of the camera",
         true => "a hub node is down, and no other has footage of this range",
+        false if coverage.at_site_s + coverage.arriving_s > 0.0 => {
+            "the footage of this range is not here yet"
+        }
         false => "there is no footage to export in this range",
     };
     let lines = Vec::from_iter([table.trim_end().to_owned()].into_iter().chain(advice.lines()));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use api::fetches::{FetchProgress, FetchView, NewFetch};
-use api::footage::{Coverage, CoverageSpan};
+use api::footage::{Coverage, CoverageSpan, Omission};
 use serde::Serialize;
 use ureq::http::Method;
 
@@ -19,6 +19,8 @@ use super::{colours, progress};
 use crate::client::{Client, Verbatim, clean};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// While a node is down, the moment between two recordings is `elsewhere` too. It has no frame.
+const BETWEEN_FRAMES_MAX: Duration = Duration::from_millis(500);
 
 /// Arguments of `holdfast fetch`.
 #[derive(clap::Args, Clone, Debug)]
@@ -42,8 +44,7 @@ struct Fetched {
     coverage: Verbatim<Coverage>,
 }
 
-/// `holdfast fetch`. Returns whether the hub has all footage of the range that the site has, and there is
-/// any.
+/// `holdfast fetch`. Returns whether the hub can export all that was recorded of the range, and there is any.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     let target = args.common.open()?;
     let clock = Clock::system();
@@ -65,7 +66,8 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     let FetchView { from_us, to_us, done, .. } = last.fetch;
     let path = format!("coverage?summary=1&from={}&to={}", in_query(from_us), in_query(to_us));
     let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &camera.path(&path))?.value;
-    let ok = done && last.recorded_s > 0.0 && last.lost.segments == 0 && last.unreadable.segments == 0;
+    let lacking = last.left.segments + last.lost.segments + last.unreadable.segments;
+    let ok = done && last.recorded_s > 0.0 && lacking == 0 && omission(&coverage.spans).is_none();
     let text = describe(&camera, &last, coverage.spans.clone(), &clock);
     args.common.show(ok, &Fetched { progress: last, coverage }, &text)
 }
@@ -105,6 +107,16 @@ fn follow(
     }
 }
 
+/// Why an export of the range would leave footage out.
+fn omission(spans: &[CoverageSpan]) -> Option<Omission> {
+    spans.iter().find_map(|span| match Omission::of(&span.state, span.cause.as_deref())? {
+        Omission::Elsewhere if span.period.to_us.since(span.period.from_us) < BETWEEN_FRAMES_MAX => None,
+        // It is fetched by the time under which it is stored.
+        Omission::Misdated => None,
+        reason => Some(reason),
+    })
+}
+
 fn describe(
     camera: &SelectedStream,
     last: &FetchProgress,
@@ -124,7 +136,13 @@ fn describe(
             last.unreadable.segments,
             human::bytes(last.unreadable.bytes)
         ),
+        (true, _) if left.segments > 0 => format!(
+            "{camera}: incomplete: the hub's object store has just failed; fetch again to get the footage from the site\n"
+        ),
         (true, 0) => format!("{camera}: the site has no footage of that time\n"),
+        (true, count) if let Some(reason) = omission(&rest) => {
+            format!("{camera}: incomplete: {count} segments fetched; a part is {}\n", reason.description())
+        }
         (true, count) => {
             format!("{camera}: complete: {count} segments, {}\n", human::bytes(held.bytes))
         }
@@ -172,7 +190,9 @@ mod tests {
         let here = text_of(
             json!({"done": true, "held": {"segments": 6, "bytes": 3_000_000}, "left": {"segments": 0, "bytes": 0}}),
         );
-        assert!(here.starts_with("shop-1/till-1/main: complete: 6 segments, "), "{here}");
+        assert!(here.contains(": incomplete: 6 segments fetched; a part is recorded, but deleted"), "{here}");
+        let never_recorded = CoverageSpan { cause: Some("camera_down".into()), ..spans[1].clone() };
+        assert_eq!(omission(&[spans[0].clone(), never_recorded]), None);
         assert!(here.contains("not at the hub (") && here.contains("gap: expired"), "{here}");
         assert!(!here.contains("  recorded"), "{here}");
         let left = json!({"segments": 2, "bytes": 1_000_000});

@@ -61,17 +61,9 @@ fn a_link_plays_and_checks_an_h265_case_while_one_of_three_nodes_is_dead() -> an
 }
 
 fn make_case(node: &Daemon, from: UnixMicros, to: UnixMicros) -> anyhow::Result<Value> {
-    let order = |dry_run: bool| {
-        let case = json!({ "number": "7", "reason": "Theft at the till" });
-        let order = json!({ "cameras": [CAMERA, "yard"], "from_us": from, "to_us": to, "case": case, "dry_run": dry_run });
-        node.post("/sites/shop-1/exports", &order)
-    };
-    eventually("all of it can be proven", PATIENCE, || {
-        let preview = order(true)?;
-        ensure!(!text(&preview["message"])?.contains("can't be proven yet"), "{preview}");
-        Ok(())
-    })?;
-    let path = format!("/exports/{}", text(&order(false)?["export"]["id"])?);
+    let case = json!({ "number": "7", "reason": "Theft at the till" });
+    let order = json!({ "cameras": [CAMERA, "yard"], "from_us": from, "to_us": to, "case": case });
+    let path = format!("/exports/{}", text(&node.post("/sites/shop-1/exports", &order)?["export"]["id"])?);
     eventually("the case is done", PATIENCE, || {
         let case = node.get(&path)?;
         ensure!(case["state"] == "done", "{case}");

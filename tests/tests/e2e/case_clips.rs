@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
+use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play, site};
 use serde_json::json;
 use testbed::rig::{CameraPlan, eventually};
 use wire::ReplicationMode;
@@ -50,6 +50,11 @@ fn a_journal_is_imported_once_and_its_refund_is_in_a_case_whose_footage_is_fetch
                 "{case:#}"
             );
         }
+        ensure!(case["complete"] == true, "{case:#}");
+        let hold = hub.get("/holds")?["holds"][0].take();
+        ensure!(hold["hold"] == case["hold"]["hold"] && hold["cameras"] == json!(["till", "yard"]), "{hold}");
+        ensure!(!text(&hold["reason"])?.contains("theft"), "{hold}");
+        a_case_and_an_export_wait_for_their_end(scene)?;
         let page = visit(hub, text(&hub.holdfast("case link 7 --recipient police")?["path"])?)?;
         page.says(200, "&lt;b&gt;leaves,hurrying")?;
         page.says(200, "total 51.5")?;
@@ -65,4 +70,21 @@ fn a_journal_is_imported_once_and_its_refund_is_in_a_case_whose_footage_is_fetch
         );
         scene.rig.stop()
     });
+}
+
+/// One camera is sent live, and the other only when it is fetched.
+fn a_case_and_an_export_wait_for_their_end(scene: &Scene) -> anyhow::Result<()> {
+    let hub = &scene.rig.hubs[0];
+    let to = wire::clock::wall() + Duration::from_secs(1);
+    let range = format!("--from -2s --to {}", rfc3339(to));
+    let case = hub.holdfast(&format!(
+        "case create shop-1 --camera till --camera yard {range} --number 8 --reason theft"
+    ))?;
+    for file in [&case["files"][0], &case["files"][1]] {
+        ensure!(file["gaps"] == 0 && file["to_us"].as_i64() >= Some(to.0), "{case:#}");
+    }
+    let file = scene.file("now.mp4");
+    let export = hub.holdfast(&format!("export shop-1/till --from -2s --to now -o {}", file.display()))?;
+    ensure!(export["complete"] == true && export["gaps"] == json!([]), "{export:#}");
+    Ok(())
 }

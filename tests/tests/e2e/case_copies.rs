@@ -29,7 +29,7 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn make(daemon: &Daemon, number: &str) -> anyhow::Result<Self> {
-        let case = daemon.holdfast(&create(daemon, CAMERA, wall(), number)?)?;
+        let case = daemon.holdfast(&(create(daemon, CAMERA, wall(), number)? + " --no-hold"))?;
         let (id, video) = (text(&case["id"])?.to_owned(), text(&case["files"][0]["name"])?.to_owned());
         let link = daemon.holdfast(&format!("case link {id} --recipient police --until +30d"))?;
         let zip = daemon.download(&format!("/exports/{id}/files/all.zip"))?;

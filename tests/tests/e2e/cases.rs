@@ -113,9 +113,9 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
         let too_early = format!("case create shop-1 --camera {CAMERA} --from -3h --to +1m {rest}");
         let refused = hub.holdfast_of(None, &too_early)?.json;
         ensure!(text(&refused["error"])?.contains("there is no footage of camera shop-1/"), "{refused}");
-        let open_ended = format!("case create shop-1 --camera {CAMERA} --from -1m --to +1h {rest} --dry-run");
-        let preview = hub.holdfast(&open_ended)?;
-        ensure!(text(&preview["message"])?.contains("the range ends now"), "{preview}");
+        let open_ended = format!("case create shop-1 --camera {CAMERA} --from -1m --to +2h {rest}");
+        let refused = hub.holdfast_of(None, &open_ended)?.json;
+        ensure!(text(&refused["error"])?.contains("at most an hour ahead"), "{refused}");
         ensure!(hub.get("/holds")?["holds"] == json!([]) && hub.get("/exports")?["exports"] == json!([]));
 
         let case =

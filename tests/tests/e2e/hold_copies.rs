@@ -76,7 +76,7 @@ fn held_footage_that_the_site_has_deleted_has_one_copy_until_it_is_a_case_and_is
             await_hold_problems(node, &[("hold_single_copy", &in_case_id), ("hold_single_copy", &late_id)])?;
         }
         let case = json!({ "number": "1", "reason": "theft" });
-        let order = json!({ "cameras": [CAMERA], "from_us": in_case.0, "to_us": in_case.1, "case": case });
+        let order = json!({ "cameras": [CAMERA], "from_us": in_case.0, "to_us": in_case.1, "case": case, "no_hold": true });
         one.post("/sites/shop-1/exports", &order)?;
         await_hold_problems(other, &[("hold_single_copy", &late_id)])?;
         one.post(&format!("/sites/shop-1/holds/{in_case_id}/release"), &json!({}))?;

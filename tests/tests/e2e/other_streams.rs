@@ -13,7 +13,7 @@ use wire::time::rfc3339;
 use wire::{ReplicationMode, UnixMicros};
 
 use super::case_copies::{maker_first, three_nodes};
-use super::cases::text;
+use super::cases::{text, visit};
 
 /// Three nodes and a camera whose sub stream is sent live, and whose main stream only when it is fetched.
 pub(super) fn shop_with_sub_stream() -> anyhow::Result<Cluster> {
@@ -31,7 +31,7 @@ pub(super) fn shop_with_sub_stream() -> anyhow::Result<Cluster> {
 }
 
 #[test]
-fn what_only_the_sub_stream_has_is_named_and_exported_on_request() -> anyhow::Result<()> {
+fn what_only_the_sub_stream_has_is_named_by_an_export_and_taken_by_a_case() -> anyhow::Result<()> {
     play_in(shop_with_sub_stream()?.without_standbys()?, |cluster| {
         let [_, dead, node] = maker_first(cluster)?;
         dead.kill()?;
@@ -46,6 +46,7 @@ fn what_only_the_sub_stream_has_is_named_and_exported_on_request() -> anyhow::Re
             "{said}"
         );
         node.holdfast(&format!("{export} --stream sub"))?;
+        std::fs::remove_file(&file)?;
 
         let still = format!("/sites/shop-1/cameras/{CAMERA}/still?at={}", to.0 - 500_000);
         ensure!(node.download(&still).is_err(), "another stream was shown unasked");
@@ -53,16 +54,41 @@ fn what_only_the_sub_stream_has_is_named_and_exported_on_request() -> anyhow::Re
 
         node.holdfast(&format!("fetch {CAMERA} --from {} --to +1s", rfc3339(from)))?;
         let (succeeded, said) = run(node, &export)?;
-        ensure!(succeeded && said.contains("--stream sub"), "{said}");
+        ensure!(!succeeded && file.exists(), "{said}");
+        ensure!(
+            ["still at the site", "--stream sub", "holdfast fetch"].iter().all(|part| said.contains(part)),
+            "{said}"
+        );
+        let exported = node.holdfast_of(None, &export)?.json;
+        ensure!(exported["ok"] == false && exported["complete"] == false, "{exported}");
+        ensure!(exported["left_out"][0]["reason"] == "at_site", "{exported}");
+        let refused = node.download(&still).err().context("it has no picture")?;
+        ensure!(format!("{refused:#}").contains("still at the site"), "{refused:#}");
 
         // The rest of the main stream can't be fetched any more.
         cluster.sites[0].stop()?;
         let create = format!("case create shop-1 --camera {CAMERA} {range} --reason theft --number");
-        let preview = node.holdfast(&format!("{create} 1 --dry-run"))?;
-        ensure!(text(&preview["message"])?.contains("--other-streams"), "{preview}");
-        let case = node.holdfast(&format!("{create} 1"))?;
+        let only_main = json!({
+            "cameras": [CAMERA], "from_us": from, "to_us": to, "other_streams": false,
+            "case": { "number": "1", "reason": "theft" },
+        });
+        node.post("/sites/shop-1/exports", &only_main)?;
+        let case = eventually("the case is done", PATIENCE, || {
+            let case = node.holdfast("case show 1")?;
+            ensure!(case["state"] == "done", "{case}");
+            Ok(case)
+        })?;
         ensure!(files(&case) == json!([[null, "verified", false]]), "{case}");
-        let case = node.holdfast(&format!("{create} 2 --other-streams"))?;
+        ensure!(case["complete"] == false && case["left_out"][0]["reason"] == "at_site", "{case}");
+        let zip = cluster.dir().join("case.zip");
+        let (succeeded, said) = run(node, &format!("case download 1 -o {}", zip.display()))?;
+        ensure!(!succeeded && zip.exists() && said.contains("incomplete"), "{said}");
+        let link = node.holdfast_of(None, "case link 1 --recipient police")?;
+        ensure!(!link.succeeded, "{}", link.json);
+        visit(node, text(&link.json["path"])?)?.says(200, "Incomplete: it lacks footage")?;
+
+        let case = node.holdfast(&format!("{create} 2"))?;
+        ensure!(case["complete"] == true, "{case}");
         ensure!(files(&case) == json!([[null, "verified", false], ["sub", "verified", true]]), "{case}");
         let report = node.download(&format!("/exports/{}/files/report.html", text(&case["id"])?))?;
         ensure!(

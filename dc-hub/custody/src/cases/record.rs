@@ -67,6 +67,7 @@ fn description(job: &Job) -> anyhow::Result<String> {
             events.complete &= events.listed.len() <= listed;
             events.listed.truncate(listed);
         }
+        job.left_out.truncate(listed);
         // A part of them would give the rest of the video wrong times.
         job.files.iter_mut().filter(|file| file.times.len() > listed).for_each(|file| file.times.clear());
         for check in job.files.iter_mut().filter_map(|file| file.check.as_mut()) {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use api::footage::{Case, Clip, CreatedExport, FileVerdict, Job, JobState, NewExport};
+use api::footage::{Case, Clip, CreatedExport, Job, JobState, NewExport};
 use input::time::Role;
 use ureq::http::Method;
 
@@ -29,7 +29,7 @@ pub struct CreateArgs {
     /// Start time; each file begins at the preceding keyframe
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     from: Option<String>,
-    /// End time, at most 24 hours after the start
+    /// End time, at most 24 hours after the start; the case waits for one that is up to an hour ahead
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     to: Option<String>,
     /// A clip with its own time, instead of --camera, --from and --to; repeat for more: "door,14:05,+2m,He comes in"
@@ -41,17 +41,20 @@ pub struct CreateArgs {
     /// Reason, for the report and the audit log
     #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// Also place a hold on the footage, until a time or +180d from now; only at a hub
+    /// Hold the footage until a time or +180d from now; only at a hub [default: for a week, if you may place holds]
     #[arg(long, value_name = "TIME")]
     hold_until: Option<String>,
+    /// Place no hold
+    #[arg(long, conflicts_with = "hold_until")]
+    no_hold: bool,
     /// Take only this recorder's footage, as with `holdfast export`
     #[arg(long, value_name = "RECORDER")]
     recorder: Option<String>,
-    /// Leave out what is on a hub node that is down, instead of refusing; the files are marked as incomplete
+    /// Leave out what is on a hub node that is down, instead of refusing; the exit status is 1 if anything is left out
     #[arg(long)]
     incomplete: bool,
-    /// Where the main stream lacks footage that another stream has, such as the sub stream, add a file of that one
-    #[arg(long)]
+    /// Has no effect: a case always adds another stream where the main stream lacks footage
+    #[arg(long, hide = true)]
     other_streams: bool,
     /// Download the case as this ZIP file when it is ready
     #[arg(short, long = "output", value_name = "FILE")]
@@ -64,7 +67,7 @@ pub struct CreateArgs {
 }
 
 impl CreateArgs {
-    /// Returns whether no file has failed its check.
+    /// Returns whether the case is complete.
     pub(super) fn run(&self) -> anyhow::Result<bool> {
         let (clock, daemon) = (Clock::system(), self.common.target.open()?);
         let new = self.request(&daemon, &clock)?;
@@ -86,12 +89,7 @@ impl CreateArgs {
                 || format!("the case is made; get it with `holdfast case download {}`", clean(&job.id));
             text += &download::save(&daemon, &job, part, output).with_context(again)?;
         }
-        let ok = job
-            .files
-            .iter()
-            .filter_map(|file| file.check.as_ref())
-            .all(|check| check.verdict != FileVerdict::Failed);
-        print_answer(self.common.json, ok, &job, &text)
+        print_answer(self.common.json, show::tell_if_incomplete(&job), &job, &text)
     }
 
     fn clip(&self, typed: &str, daemon: &Client, clock: &Clock) -> anyhow::Result<Clip> {
@@ -117,13 +115,14 @@ impl CreateArgs {
             clips: self.clips.iter().map(clip).collect::<anyhow::Result<_>>()?,
             stills: Vec::new(),
             stream: None,
-            other_streams: self.other_streams,
+            other_streams: Some(true),
             from_us,
             to_us,
             incomplete: self.incomplete,
             recorder: self.recorder.clone(),
             case: Some(Case { number: self.number.clone(), reason: self.reason.clone() }),
             hold_until_us,
+            no_hold: self.no_hold,
             time_zone: Some(clock.zone()),
             by: self.common.user(),
             dry_run: self.common.dry_run,

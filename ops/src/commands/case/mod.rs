@@ -100,6 +100,17 @@ impl CaseArgs {
     ) -> anyhow::Result<bool> {
         self.common.run(|daemon| act(daemon, choose(list(daemon)?, &self.case)?))
     }
+
+    /// For a command that hands the case out. It does so also if the case is incomplete, but then doesn't succeed.
+    fn hand_out<T: Serialize>(
+        &self,
+        act: impl FnOnce(&Client, Job) -> anyhow::Result<(T, String)>,
+    ) -> anyhow::Result<bool> {
+        let daemon = self.common.open()?;
+        let job = choose(list(&daemon)?, &self.case)?;
+        let (answer, text) = act(&daemon, job.clone())?;
+        self.common.show(show::tell_if_incomplete(&job), &answer, &text)
+    }
 }
 
 pub fn run(command: &Command) -> anyhow::Result<bool> {
@@ -120,11 +131,11 @@ pub fn run(command: &Command) -> anyhow::Result<bool> {
             let text = line(&answer.message);
             Ok((answer, text))
         }),
-        Command::Download { output, force, case } => case.run(|daemon, job| {
+        Command::Download { output, force, case } => case.hand_out(|daemon, job| {
             let saved = download::save(daemon, &job, PartFile::begin(output, *force)?, output)?;
             Ok((job, saved))
         }),
-        Command::Link { recipient, until, with_password, dry_run, case } => case.run(|daemon, job| {
+        Command::Link { recipient, until, with_password, dry_run, case } => case.hand_out(|daemon, job| {
             let until_us = micros(&clock.read("--until", until, Role::Expiry)?);
             link(
                 daemon,

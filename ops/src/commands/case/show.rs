@@ -5,7 +5,7 @@ use api::footage::{CaseLink, CutCopy, ExportList, ExportedFile, FileVerdict, Job
 use crate::client::clean;
 use crate::commands::table::{Cell, Table, Tone, cell, number};
 use crate::commands::time::Clock;
-use crate::commands::{colours, human};
+use crate::commands::{colours, human, left_out};
 
 pub(super) fn list(cases: &ExportList, clock: &Clock) -> String {
     let mut table = Table::with_heading(&["case", "export", "site", "footage", "by", "state", ">open links"]);
@@ -31,16 +31,15 @@ pub(super) fn list(cases: &ExportList, clock: &Clock) -> String {
 }
 
 fn state(job: &Job) -> Cell {
-    let has_failed =
-        |file: &ExportedFile| file.check.as_ref().is_some_and(|check| check.verdict == FileVerdict::Failed);
     match job.state {
         _ if job.deletion_waits => cell("deleted; see `holdfast deletions`").tone(Tone::Bad),
         JobState::Waiting if job.detail.is_empty() => cell("waiting"),
         JobState::Waiting => cell(format!("waiting: {}", job.detail)),
         JobState::Running => cell(format!("running, {:.0} %", job.progress * 100.0)),
-        JobState::Done if job.files.iter().any(has_failed) => {
+        JobState::Done if job.files.iter().any(ExportedFile::has_failed) => {
             cell("done, but a file is NOT ok").tone(Tone::Bad)
         }
+        JobState::Done if job.is_incomplete() => cell("INCOMPLETE").tone(Tone::Bad),
         JobState::Done => cell("done"),
         JobState::Failed => cell(format!("failed: {}", job.detail)).tone(Tone::Bad),
     }
@@ -69,6 +68,9 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
     }
     job.authorities.iter().for_each(|fingerprint| fact("authority", cell(fingerprint)));
     let mut text = facts.render(colours());
+    if !job.left_out.is_empty() {
+        text += &format!("\n{}", left_out::describe(&job.left_out, clock));
+    }
     for part in job.parts() {
         let mut own = job.files.iter().filter(|file| part.has(file)).peekable();
         if own.peek().is_none() && job.state == JobState::Done {
@@ -87,6 +89,22 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
         text += &format!("\n{}", links(&job.links, clock).render(colours()));
     }
     text
+}
+
+/// Returns whether the case is complete.
+pub(super) fn tell_if_incomplete(job: &Job) -> bool {
+    if job.is_incomplete() {
+        eprintln!(
+            "holdfast: the case is incomplete; `holdfast case show {}` says what it lacks",
+            clean(&job.id)
+        );
+    } else if job.files.iter().any(|file| file.stand_in.is_some()) {
+        eprintln!(
+            "note: some of it is only in another stream than the main one; if the site has that and can send it later, make the \
+             case again then"
+        );
+    }
+    !job.is_incomplete()
 }
 
 fn cut_copy(copy: &CutCopy, clock: &Clock) -> String {
@@ -128,7 +146,7 @@ fn file(job: &Job, file: &ExportedFile, clock: &Clock) -> String {
     file.no_viewing_copy.iter().for_each(|why| fact("viewing copy", cell(format!("none: {why}"))));
     file.stopped.iter().for_each(|why| fact("note", cell(format!("it ends early: {why}"))));
     if file.incomplete {
-        fact("note", cell("INCOMPLETE: a hub node was down").tone(Tone::Bad));
+        fact("note", cell("INCOMPLETE").tone(Tone::Bad));
     }
     format!("\n{}, {}\n{}", clean(&file.name), human::bytes(file.bytes), facts.render(colours()))
 }

@@ -8,6 +8,7 @@
 //! footage out of sight is listed as a gap.
 
 mod choice;
+mod omissions;
 mod plan;
 mod receipts;
 #[cfg(test)]
@@ -25,6 +26,7 @@ use wire::TimeRange;
 
 use crate::footage::StreamFootage;
 pub use choice::RecorderChoice;
+pub(crate) use omissions::omission;
 pub use plan::{ExportCutoff, ExportGap, ExportPlan, WITHHELD};
 pub use selection::Selection;
 pub(crate) use unseen::next_frame;

@@ -11,13 +11,13 @@ use timeline::MisdatedFootage;
 use wire::{TimeRange, UnixMicros};
 
 use crate::error::PlaybackError;
-use crate::export::{Export, ExportError, ExportPlan, next_frame};
+use crate::export::{Export, ExportError, ExportPlan, next_frame, omission};
 use crate::footage::StreamFootage;
 pub use cache::{PictureCache, PictureKey};
 pub use decoder::{FULL_WIDTH, decode};
 
 /// How much footage is read for a picture. It begins at a keyframe, which may be earlier.
-const LENGTH: Duration = Duration::from_millis(100);
+pub const LENGTH: Duration = Duration::from_millis(100);
 /// More footage than that isn't decoded for a picture.
 const FOOTAGE_BYTES_MAX: usize = 64 << 20;
 
@@ -47,16 +47,21 @@ fn plan(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<(ExportPlan, Unix
         }
         planned => planned,
     };
-    planned.map_err(|error| explain(footage, error))
+    planned.map_err(|error| explain(footage, at, error))
 }
 
-fn explain(StreamFootage { site, stream, .. }: &StreamFootage<'_>, error: ExportError) -> PlaybackError {
-    match error {
-        ExportError::Nothing => {
-            PlaybackError::NothingRecorded(format!("{site}/{stream} was not recorded at this time"))
-        }
-        error => PlaybackError::Export(error),
+fn explain(footage: &StreamFootage<'_>, at: UnixMicros, error: ExportError) -> PlaybackError {
+    if !matches!(error, ExportError::Nothing) {
+        return PlaybackError::Export(error);
     }
+    let StreamFootage { site, stream, .. } = footage;
+    let timeline = footage.timeline(TimeRange::new(at, at + LENGTH)).ok();
+    PlaybackError::NothingRecorded(
+        match timeline.and_then(|timeline| timeline.spans.iter().find_map(omission)) {
+            Some(reason) => format!("this time of {site}/{stream} is {}", reason.description()),
+            None => format!("{site}/{stream} was not recorded at this time"),
+        },
+    )
 }
 
 /// Footage from the keyframe before a time, and how much of it to skip.
@@ -65,7 +70,7 @@ pub fn read(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<(Vec<u8>, Dur
     let skip = at.since(plan.from);
     let mut mp4 = Vec::new();
     for piece in Export::begin(footage.archive, footage.tails, plan) {
-        mp4.extend_from_slice(&piece.map_err(|error| explain(footage, error))?);
+        mp4.extend_from_slice(&piece.map_err(|error| explain(footage, at, error))?);
         if mp4.len() > FOOTAGE_BYTES_MAX {
             return Err(PlaybackError::TooLarge("the last keyframe is too far away for a picture"));
         }

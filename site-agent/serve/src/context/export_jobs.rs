@@ -20,7 +20,7 @@ use wire::shares::{Queue, Refusal, SharedLimit};
 /// Subfolder of the archive.
 const DIR: &str = "exports";
 const FILE: &str = "jobs.json";
-const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
+pub(crate) const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
 const JOBS: SharedLimit = SharedLimit::new("exports", 100);
 const ADMITTING_MAX: usize = 8;
 const WAITING_MAX: usize = 1000;
@@ -124,6 +124,8 @@ impl Exports {
             (job.state, job.progress) = (JobState::Waiting, 0.0);
             job.files.clear();
             job.report = None;
+            job.complete = None;
+            job.left_out.clear();
         }
         jobs.settle();
         let (gathering, changing) = (Mutex::default(), tokio::sync::Mutex::default());

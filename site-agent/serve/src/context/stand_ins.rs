@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api::footage::StandInPeriod;
+use api::footage::{LeftOut, StandInPeriod};
 use playback::StreamFootage;
 use playback::export::{ExportError, RecorderChoice, Selection};
 use playback::still::require_footage;
@@ -15,8 +15,10 @@ use wire::{RangeSet, SiteId, StreamId, TimeRange, UnixMicros};
 
 use crate::context::app::ApiState;
 
-/// Streams begin and end at different keyframes, so a shorter difference is no reason to change the stream.
+/// Streams begin and end at different keyframes, so a shorter difference is no reason for a player to change the stream.
 const LENGTH_MIN_US: u64 = 2_000_000;
+/// Two streams give the same picture different times, so a shorter difference isn't a picture that only one of them has.
+const PICTURE_MIN_US: u64 = 250_000;
 /// The most streams of one camera that are read besides the requested one.
 const OTHERS_MAX: usize = 7;
 
@@ -73,23 +75,41 @@ pub(crate) fn playable(spans: &[SummarySpan]) -> RangeSet {
     times(here.map(|span| TimeRange::new(span.start, span.end)))
 }
 
-/// The times that an export would have.
-fn exportable(
-    footage: &StreamFootage<'_>,
-    range: TimeRange,
-    choice: Option<&RecorderChoice>,
-) -> Result<RangeSet, ExportError> {
-    let spans = match Selection::make(footage, range, choice) {
-        Err(ExportError::NoSuchRecorder(_)) => Vec::new(),
-        selection => selection?.timeline.spans,
-    };
-    let finished = spans.iter().filter(|span| span.what.state() == CoverageState::Recorded);
-    Ok(times(finished.map(|span| TimeRange::new(span.start, span.end))))
+/// What an export of one stream would have, and what it would leave out.
+#[derive(Default)]
+pub(crate) struct Exportable {
+    pub(crate) here: RangeSet,
+    pub(crate) left_out: Vec<LeftOut>,
 }
 
-fn times(periods: impl IntoIterator<Item = TimeRange>) -> RangeSet {
+impl Exportable {
+    pub(crate) fn of(
+        footage: &StreamFootage<'_>,
+        range: TimeRange,
+        choice: Option<&RecorderChoice>,
+    ) -> Result<Self, ExportError> {
+        let selection = match Selection::make(footage, range, choice) {
+            Err(ExportError::NoSuchRecorder(_)) => return Ok(Self::default()),
+            selection => selection?,
+        };
+        let finished =
+            selection.timeline.spans.iter().filter(|span| span.what.state() == CoverageState::Recorded);
+        Ok(Self {
+            here: times(finished.map(|span| span.time())),
+            left_out: selection.left_out(footage.stream.camera()),
+        })
+    }
+}
+
+/// The microseconds of these periods.
+pub(crate) fn times(periods: impl IntoIterator<Item = TimeRange>) -> RangeSet {
     let micros = |at: UnixMicros| u64::try_from(at.0).unwrap_or(0);
     periods.into_iter().map(|time| micros(time.start)..micros(time.end)).collect()
+}
+
+/// The reverse of [`times`].
+pub(crate) fn periods(times: &RangeSet) -> impl Iterator<Item = TimeRange> {
+    times.iter().map(|range| TimeRange::new(instant(range.start), instant(range.end)))
 }
 
 fn instant(micros: u64) -> UnixMicros {
@@ -98,6 +118,11 @@ fn instant(micros: u64) -> UnixMicros {
 
 fn long_enough(times: &RangeSet) -> RangeSet {
     times.iter().filter(|range| range.end - range.start >= LENGTH_MIN_US).collect()
+}
+
+/// Those differences between two streams that are long enough to have a picture.
+pub(crate) fn with_pictures(times: &RangeSet) -> RangeSet {
+    times.iter().filter(|range| range.end - range.start >= PICTURE_MIN_US).collect()
 }
 
 impl ApiState {
@@ -135,13 +160,16 @@ impl ApiState {
         if others.is_empty() {
             return Ok(None);
         }
-        let uncovered = Uncovered::new(range, &exportable(footage, range, choice)?);
+        let own = Exportable::of(footage, range, choice)?;
+        let lacking = times([range]).difference(&own.here);
+        let left_out = times(own.left_out.iter().map(LeftOut::time));
         let mut found = Vec::new();
-        for stream in others.into_iter().filter(|_| uncovered.extent().is_some()) {
-            let has = exportable(&self.footage(footage.site, &stream, footage.sight.clone()), range, choice);
-            match has {
-                Ok(has) => {
-                    found.push(StandIn { stream, adds: Duration::from_micros(uncovered.within(&has).len()) })
+        for stream in others.into_iter().filter(|_| !lacking.is_empty()) {
+            match Exportable::of(&self.footage(footage.site, &stream, footage.sight.clone()), range, choice) {
+                Ok(Exportable { here, .. }) => {
+                    let adds =
+                        with_pictures(&lacking.intersection(&here)).union(&left_out.intersection(&here));
+                    found.push(StandIn { stream, adds: Duration::from_micros(adds.len()) })
                 }
                 // That is no reason to refuse the requested stream.
                 Err(error) => {

@@ -47,8 +47,8 @@ pub(crate) struct Options {
 ///
 /// `holdfast verify` checks the file. `X-Holdfast-From` and `X-Holdfast-To` say what is in it, `X-Holdfast-Gaps` how many parts
 /// are missing. If it ends early, `X-Holdfast-Stopped-At` says where to go on and `X-Holdfast-Stopped-Why` the reason.
-/// `X-Holdfast-Incomplete` is there if a part was left out because its hub node is down. `X-Holdfast-Recorder` confirms the
-/// choice of a recorder.
+/// `X-Holdfast-Incomplete` is there if footage is left out, for example because it is still at the site; the proof's gaps say
+/// which. A time in which nothing was recorded doesn't count. `X-Holdfast-Recorder` confirms the choice of a recorder.
 #[utoipa::path(
     get,
     path = "/sites/{site}/cameras/{camera}/export.mp4",
@@ -145,7 +145,7 @@ fn headers(plan: &ExportPlan) -> impl IntoResponse + use<> {
         ("x-holdfast-conflicts", plan.conflicts.len().to_string()),
     ];
     let mut response = headers.map(|(name, value)| (name.to_owned(), value)).to_vec();
-    if plan.is_incomplete() {
+    if plan.leaves_out_footage() {
         response.push(("x-holdfast-incomplete".to_owned(), "true".to_owned()));
     }
     response.extend(plan.chosen.clone().map(|choice| ("x-holdfast-recorder".to_owned(), choice)));

@@ -1,5 +1,6 @@
 use std::io::Cursor;
 
+use api::footage::Omission;
 use archive::Archive;
 use archive::unfinished::{LiveUnfinishedSegments, NoUnfinishedSegments};
 use playback::StreamFootage;
@@ -11,6 +12,7 @@ use crate::clip::{count_frames, h264, h265};
 use crate::live::{parts, publish};
 use crate::scene::{A, BEGIN_S, C, Scene, Server, at, ledger, site, stream};
 use crate::verifiers::verify_export;
+use crate::viewing_copies::finished;
 
 fn export(archive: &Archive, from: f64, to: f64) -> Result<(Vec<u8>, ExportSummary), ExportError> {
     let mut file = Vec::new();
@@ -38,6 +40,7 @@ async fn an_export_over_http_decodes_and_passes_verification() {
     assert_eq!(answer.header("x-holdfast-from"), Some("2023-11-14T22:13:20.000000Z"));
     assert_eq!(answer.header("x-holdfast-to"), Some("2023-11-14T22:14:16.960000Z"));
     assert_eq!(answer.header("x-holdfast-gaps"), Some("2"));
+    assert_eq!(answer.header("x-holdfast-incomplete"), None, "nothing was recorded in the gaps");
     // Run B is taken from the keyframe before run A's end.
     let frames = 600 + 250 + 300;
     assert_eq!(decoded_frames(&answer.body), frames);
@@ -47,6 +50,27 @@ async fn an_export_over_http_decodes_and_passes_verification() {
     assert_eq!((report.segments, report.heads.len()), (12, 3));
     let causes: Vec<_> = report.gaps.iter().filter_map(|gap| gap.cause.as_deref()).collect();
     assert_eq!(causes, ["not_scheduled", "camera_down", "stopped", "host_down"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_is_complete_with_gaps_but_not_with_footage_that_turns_out_to_be_unreadable() {
+    let scene = Scene::new().await;
+    let server = scene.serve().await;
+    let export = async || {
+        let order = serde_json::json!({ "cameras": ["till-1"], "from_us": at(0.0), "to_us": at(20.0) });
+        let created = server.post("/api/v1/sites/shop-7/exports", &order).await.json();
+        finished(&server, created["export"]["id"].as_str().unwrap()).await
+    };
+    let job = export().await;
+    assert_eq!((job.complete, job.files[0].gaps, job.files[0].incomplete), (Some(true), 1, false));
+
+    std::fs::remove_file(scene.archive.segment_path(&ledger(A), SegmentNumber(1)).unwrap()).unwrap();
+    let job = export().await;
+    assert_eq!((job.complete, job.files[0].incomplete), (Some(false), true));
+    let left_out = Vec::from_iter(job.left_out.iter().map(|one| (one.reason, one.from_us, one.to_us)));
+    assert_eq!(left_out, [(Omission::Damaged, at(4.0), at(8.0))]);
+    let report = server.get(&format!("/api/v1/exports/{}/files/report.html", job.id)).await.text();
+    assert!(report.contains("Incomplete: it lacks footage"), "{report}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

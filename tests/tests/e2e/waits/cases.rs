@@ -76,7 +76,7 @@ fn a_case_whose_time_is_over_outlasts_the_wait_for_resuming_deletion_and_is_anno
         let (hub, backup) = (&scene.rig.hubs[0], scene.file("backup.json"));
         hub.set_wait(900)?;
         scene.start()?;
-        let made = hub.holdfast(&create(hub, "till-1", wall(), "7")?)?;
+        let made = hub.holdfast(&(create(hub, "till-1", wall(), "7")? + " --no-hold"))?;
         let id = text(&made["id"])?;
         let video = hub.store.join("exports").join(id).join(text(&made["files"][0]["name"])?);
         wait_until("the hub has the case", PATIENCE, || {

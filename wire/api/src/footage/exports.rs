@@ -11,6 +11,7 @@ use super::Masking;
 use super::bars::{BarSpan, SourcePeriod};
 use super::cases::{Case, CaseCopies, CaseLink, ExportHold};
 use super::clips::{CaseStill, Clip, ClipEvents, CutCopy, StillFile, StillMoment};
+use super::left_out::LeftOut;
 use super::source::FootageSource;
 use crate::names::SiteNames;
 
@@ -22,11 +23,11 @@ pub struct NewExport {
     pub cameras: Vec<String>,
     /// By default `main`.
     pub stream: Option<String>,
-    /// Where that stream lacks footage that another stream of the camera has, add a file of the other one.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[schema(required = false)]
-    pub other_streams: bool,
-    /// The range of `cameras`: at most 24 hours.
+    /// Where that stream lacks footage that another stream of the camera has, add a file of the other one. A case does so by
+    /// default, unless it names a `stream`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_streams: Option<bool>,
+    /// The range of `cameras`: at most 24 hours. A case waits for an end that is up to an hour ahead.
     #[serde(default)]
     #[schema(value_type = i64)]
     pub from_us: UnixMicros,
@@ -50,11 +51,15 @@ pub struct NewExport {
     /// Makes it a case, which can be shared through links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub case: Option<Case>,
-    /// Also place a hold on this footage, which ends at this time. It needs a case, a hub, and the right to operate. If the hold
-    /// is refused, nothing is exported.
+    /// Hold the footage until this time. It needs a case, a hub, and the right to operate. If the hold is refused, nothing is
+    /// exported. Without it, a case holds its footage for a week if it can.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<i64>)]
     pub hold_until_us: Option<UnixMicros>,
+    /// Don't place that hold of a week.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub no_hold: bool,
     /// For the report if the site's own zone isn't known, for example `Europe/Berlin`. By default UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
@@ -129,6 +134,14 @@ pub struct Job {
     /// From 0 to 1.
     pub progress: f64,
     pub files: Vec<ExportedFile>,
+    /// Whether its files have every moment of its period that was recorded, and passed their check. `done` alone only says that
+    /// they are ready. Absent until they are written, and in exports of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub complete: Option<bool>,
+    /// What its files lack. A long list is cut short; the report has all of it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub left_out: Vec<LeftOut>,
     /// Whether it may leave out what is on a hub node that is down.
     #[serde(default)]
     pub incomplete: bool,
@@ -219,6 +232,12 @@ impl JobPart<'_> {
 impl Job {
     fn asked(&self) -> TimeRange {
         TimeRange::new(self.from_us, self.to_us)
+    }
+
+    /// Whether it is known to lack recorded footage, or to have a file that failed its check.
+    pub fn is_incomplete(&self) -> bool {
+        let is_flawed = |file: &ExportedFile| file.incomplete || file.stopped.is_some() || file.has_failed();
+        self.complete.map_or_else(|| self.files.iter().any(is_flawed), |complete| !complete)
     }
 
     pub fn parts(&self) -> impl Iterator<Item = JobPart<'_>> {
@@ -370,7 +389,7 @@ pub struct ExportedFile {
     pub gaps: usize,
     /// Why it ends early, if so.
     pub stopped: Option<String>,
-    /// Whether it lacks a time that is on a hub node that was down.
+    /// Whether it lacks a time that is on a hub node that was down, or that is among the export's `left_out`.
     #[serde(default)]
     pub incomplete: bool,
     /// Where parts of it come from, apart from the site's recorder and standbys. Its proof says which parts.
@@ -413,6 +432,10 @@ pub struct ExportedFile {
 }
 
 impl ExportedFile {
+    pub fn has_failed(&self) -> bool {
+        self.check.as_ref().is_some_and(|check| check.verdict == FileVerdict::Failed)
+    }
+
     /// What its reader has to be told if it isn't of the requested stream.
     pub fn stand_in_note(&self) -> Option<String> {
         let stream = self.stand_in.as_ref()?;

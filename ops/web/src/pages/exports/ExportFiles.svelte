@@ -28,6 +28,11 @@
     (clip == null ? '' : `${clip + 1}. `) + nameOf(camera) + (stand_in ? ` · ${t.player.lowerQuality(stand_in)}` : '');
   const barOf = ({ gaps, spans, sources }: Schemas['FileCheck']) =>
     spansOf({ spans: [...gaps.map((gap) => ({ ...gap, state: 'missing' as const })), ...spans], sources });
+
+  function whyEmpty({ camera, clip }: Part) {
+    if (job.left_out?.some((one) => one.camera === camera && one.clip === clip)) return t.exports.allLeftOut;
+    return job.incomplete ? t.exports.nothingSeen : job.recorder ? t.exports.recorder.nothing : t.exports.nothing;
+  }
 </script>
 
 {#snippet fingerprint(sha256?: string | null)}
@@ -116,7 +121,7 @@
         <tr>
           <td>{titleOf(part)}</td>
           <td class="bad" colspan="4">
-            {job.incomplete ? t.exports.nothingSeen : job.recorder ? t.exports.recorder.nothing : t.exports.nothing}
+            {whyEmpty(part)}
           </td>
         </tr>
       {/each}

@@ -20,6 +20,7 @@
   import ExportFiles from './ExportFiles.svelte';
   import FullQuality from './FullQuality.svelte';
   import HowToCheck from './HowToCheck.svelte';
+  import LeftOut from './LeftOut.svelte';
 
   let { id }: { id: string } = $props();
 
@@ -119,6 +120,7 @@
         {#if job.detail}<p role="status">{sentence(job.detail)}</p>{/if}
         <p class="soft">{t.exports.goesOn}</p>
       {:else}
+        {#if job.left_out?.length}<LeftOut {job} nameOf={nameInCase} />{/if}
         {#if job.files.some((file) => file.stand_in)}<FullQuality {job} cameras={cameras.value ?? []} />{/if}
         <ExportFiles {job} nameOf={nameInCase} />
         {#if !job.case}

@@ -11,7 +11,7 @@
   import { formatRange, formatRecent } from '../../lib/time';
   import { watching } from '../../lib/watching.svelte';
   import { t } from '../../texts';
-  import { hasFailed, stateText } from './cases';
+  import { hasFailed, isIncomplete, stateText } from './cases';
   import ExportForm from './ExportForm.svelte';
 
   const sites = $derived(fleet.options.filter(([site]) => session.may('export', site)));
@@ -63,7 +63,7 @@
                   <td class="typed">
                     {#if job.case}<b>{job.case.number}</b><small>{job.case.reason}</small>{/if}
                   </td>
-                  <td class={{ bad: hasFailed(job) }}>
+                  <td class={{ bad: hasFailed(job) || isIncomplete(job) }}>
                     {stateText(job)}
                   </td>
                 </tr>

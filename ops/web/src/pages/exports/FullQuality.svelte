@@ -9,7 +9,7 @@
   import { router } from '../../lib/router.svelte';
   import { mainStreamOf } from '../../lib/streams';
   import { t } from '../../texts';
-  import { orderExport, sameOrder } from './cases';
+  import { orderAgain } from './cases';
 
   let { job, cameras }: { job: Schemas['Job']; cameras: Schemas['Camera'][] } = $props();
 
@@ -41,10 +41,7 @@
     return { camera, range, spans: bars.get(camera) ?? [] };
   }
 
-  async function exportAgain() {
-    const answer = await orderExport(job.site, sameOrder(job), false);
-    router.go(`/exports/${answer.export?.id}`);
-  }
+  const exportAgain = async () => router.go(await orderAgain(job));
 
   async function start() {
     const wanted = atSite.filter(({ of }) => mayFetch(of));

@@ -32,6 +32,8 @@ test('an export is as good as its worst file', () => {
   expect(stateText({ state: 'done', files: [file('unsigned')] })).toBe('Ready');
   expect(stateText({ state: 'done', files: [file('verified', true)] })).toBe('Incomplete');
   expect(stateText({ state: 'done', files: [file('verified', true), file('failed')] })).toBe('Check failed');
+  expect(stateText({ state: 'done', files: [file('verified')], complete: false })).toBe('Incomplete');
+  expect(stateText({ state: 'done', files: [file('verified', true)], complete: true })).toBe('Ready');
   expect(stateText({ state: 'running', files: [file('verified', true)] })).toBe('Exporting');
 });
 

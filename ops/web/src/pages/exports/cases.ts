@@ -32,12 +32,18 @@ export async function orderExport(site: string, body: Schemas['NewExport'], dry_
 }
 
 /** The order for the same footage once more. The hold of the first one stays, so none is added. */
-export function sameOrder(job: Job): Schemas['NewExport'] {
+function sameOrder(job: Job): Schemas['NewExport'] {
   const { from_us, to_us, clips, incomplete, recorder, time_zone } = job;
   const footage = clips
     ? { clips, stills: job.stills?.map(({ camera, at_us }) => ({ camera, at_us })) }
     : { cameras: job.streams.map((stream) => stream.split('/')[0]), from_us, to_us };
-  return { ...footage, case: job.case, incomplete, recorder, time_zone };
+  return { ...footage, case: job.case, incomplete, recorder, time_zone, no_hold: !!job.hold };
+}
+
+/** Orders the same footage once more, and returns the path of its page. */
+export async function orderAgain(job: Job) {
+  const answer = await orderExport(job.site, sameOrder(job), false);
+  return `/exports/${answer.export?.id}`;
 }
 
 /** What the fields of a case add to an export. Nothing that was typed or ticked is silently dropped. */
@@ -64,11 +70,15 @@ export function verdictOf({ files }: Pick<Job, 'files'>): Schemas['FileVerdict']
 
 export const hasFailed = (job: Pick<Job, 'state' | 'files'>) => job.state === 'failed' || verdictOf(job) === 'failed';
 
-export function stateText(job: Pick<Job, 'state' | 'files' | 'deletion_waits'>): string {
+/** An export of an earlier release only marks its files. */
+export const isIncomplete = ({ complete, files }: Pick<Job, 'complete' | 'files'>) =>
+  !(complete ?? !files.some((file) => file.incomplete || file.stopped));
+
+export function stateText(job: Pick<Job, 'state' | 'files' | 'complete' | 'deletion_waits'>): string {
   if (job.deletion_waits) return t.exports.deleted;
   if (job.state !== 'done') return t.exports.states[job.state];
   if (hasFailed(job)) return t.exports.checkFailed;
-  return job.files.some((file) => file.incomplete) ? t.exports.partial : t.exports.states.done;
+  return isIncomplete(job) ? t.exports.partial : t.exports.states.done;
 }
 
 export function linkState(

@@ -24,6 +24,7 @@ use super::names::with_names;
 use super::preview::{Amounts, describe_stand_ins};
 use super::{masked_copy, typed};
 use crate::context::app::{ApiState, App, blocking};
+use crate::context::export_jobs::KEPT;
 use crate::context::params::{StreamQuery, resolve_stream};
 use crate::guard::auth::forbidden;
 use crate::guard::sight;
@@ -35,6 +36,8 @@ use crate::video::export::check_complete;
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// A client that means "now" may be ahead by this much.
 const CLOCK_SLACK: Duration = Duration::from_secs(5);
+/// A case waits for a period that ends within this time.
+const AHEAD_MAX: Duration = Duration::from_secs(3600);
 const CAMERAS_MAX: usize = 32;
 /// With a viewing copy for each and all stills, a case has as many files as the control log takes.
 const CLIPS_MAX: usize = 24;
@@ -48,7 +51,8 @@ const NAME_CHARACTERS_MAX: usize = 64;
 
 /// Export cameras or clips in the background, one file each
 ///
-/// With `case`, it can be shared through links, and a hold can be placed in the same step.
+/// It waits until its last seconds are recorded. With `case`, it fetches what is still at the site, holds its footage, and can be
+/// shared through links. When it is `done`, `complete` says whether it has all that was recorded.
 #[utoipa::path(
     post,
     path = "/sites/{site}/exports",
@@ -97,6 +101,8 @@ async fn create(
     let (asked, owner) = (new.clone(), caller.clone());
     let (mut job, preview) = blocking(&shared, move |shared| {
         let mut job = with_names(shared, draft(shared, &owner, &site, &asked)?);
+        let is_best_wanted = job.case.is_some() && asked.stream.is_none() && masking.is_none();
+        job.other_streams = asked.other_streams.unwrap_or(is_best_wanted);
         masking.iter().try_for_each(|masking| masked_copy::check(&job, masking))?;
         job.masking = masking;
         job.sights =
@@ -116,8 +122,21 @@ async fn create(
     if let Some(hub) = shared.cases.as_ref().filter(|_| job.case.is_some()) {
         hub.check_room(caller.name())?;
     }
-    if let Some(until_us) = new.hold_until_us {
-        let placed = place_hold(&shared, &caller, &job, until_us, new.dry_run).await?;
+    let until_us = new.hold_until_us.unwrap_or(job.created_us + KEPT);
+    let is_hold_due = job.case.is_some() && shared.holds.is_some() && !new.no_hold;
+    let placed = match new.hold_until_us.is_some() || is_hold_due {
+        true => Some(place_hold(&shared, &caller, &job, until_us, &new).await),
+        false => None,
+    };
+    let placed = match placed.transpose() {
+        // The files keep the footage too, so a hold that nobody has asked for must not cost the case.
+        Err(why) if new.hold_until_us.is_none() => {
+            message += &format!("; no hold is placed: {why}");
+            None
+        }
+        placed => placed?,
+    };
+    if let Some(placed) = placed {
         message = format!("{message}; {}", placed.message.trim_start_matches("would: "));
         job.hold = placed.hold.map(|hold| ExportHold { hold, until_us });
         if let Some(log) = shared.audit.as_ref().filter(|_| !new.dry_run) {
@@ -174,7 +193,7 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         id: hex::encode(&wire::clock::random_id()[..8]),
         site,
         streams,
-        other_streams: new.other_streams,
+        other_streams: false,
         from_us,
         to_us,
         by: caller.name().to_owned(),
@@ -184,6 +203,8 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         detail: String::new(),
         progress: 0.0,
         files: Vec::new(),
+        complete: None,
+        left_out: Vec::new(),
         incomplete: new.incomplete,
         recorder: new.recorder.clone(),
         case: new.case.as_ref().map(case).transpose()?,
@@ -210,6 +231,17 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
     })
 }
 
+/// A case waits for an end in the future. Any other export ends now.
+fn end(new: &NewExport, asked: UnixMicros, now: UnixMicros) -> Result<UnixMicros, ApiError> {
+    match new.case {
+        None => Ok(asked.min(now)),
+        Some(_) if asked <= now + AHEAD_MAX => Ok(asked),
+        Some(_) => {
+            Err(ApiError::invalid("to_us", "a case waits for its end, which can be at most an hour ahead"))
+        }
+    }
+}
+
 /// In order of time.
 fn clips(new: &NewExport, now: UnixMicros) -> Result<Vec<Clip>, ApiError> {
     if new.clips.len() > CLIPS_MAX {
@@ -227,8 +259,8 @@ fn clips(new: &NewExport, now: UnixMicros) -> Result<Vec<Clip>, ApiError> {
         return Err(ApiError::invalid("stills", "only an export of clips has them"));
     }
     let read = |(index, clip): (usize, &Clip)| {
-        let to_us = clip.to_us.min(now);
-        if !(UnixMicros(0)..to_us).contains(&clip.from_us) || to_us.since(clip.from_us) > RANGE_MAX {
+        let to_us = end(new, clip.to_us, now)?;
+        if !(UnixMicros(0)..to_us.min(now)).contains(&clip.from_us) || to_us.since(clip.from_us) > RANGE_MAX {
             return Err(ApiError::invalid(
                 &format!("clips[{index}]"),
                 "it must begin in the past, and end within 24 hours after that",
@@ -259,8 +291,9 @@ fn range(new: &NewExport, clips: &[Clip], now: UnixMicros) -> Result<TimeRange, 
             () => Ok(TimeRange::new(first.from_us, to_us)),
         };
     }
-    let (from_us, to_us) = (new.from_us, new.to_us.min(now));
-    if from_us >= to_us || to_us.since(from_us) > RANGE_MAX {
+    let from_us = new.from_us;
+    let to_us = end(new, new.to_us, now)?;
+    if from_us >= to_us.min(now) || to_us.since(from_us) > RANGE_MAX {
         return Err(ApiError::invalid("to_us", "must be after from_us, and at most 24 hours later"));
     }
     if new.cameras.is_empty() || new.cameras.len() > CAMERAS_MAX {
@@ -372,7 +405,7 @@ async fn place_hold(
     caller: &Caller,
     job: &Job,
     until_us: UnixMicros,
-    dry_run: bool,
+    new: &NewExport,
 ) -> Result<PlacedHold, ApiError> {
     let Some(Case { number, reason }) = &job.case else {
         return Err(ApiError::invalid("hold_until_us", "a hold needs a case with its number and reason"));
@@ -384,6 +417,13 @@ async fn place_hold(
     if !caller.may(Right::Operate, &job.site) {
         return Err(forbidden(caller, &format!("place a hold at site {}", job.site)));
     }
+    let is_asked_for = new.hold_until_us.is_some();
+    if !is_asked_for && job.to_us.since(job.from_us) > RANGE_MAX {
+        let detail = "it would keep all the days between the clips, which can fill a disk";
+        return Err(ApiError::new(ErrorKind::Refused, detail));
+    }
+    // More people see a site's holds than its cases, so only a hold that was asked for tells what the case is about.
+    let subject = if is_asked_for { format!(", case {number}: {reason}") } else { String::new() };
     let cameras: BTreeSet<String> = job.streams.iter().map(|stream| stream.camera().to_owned()).collect();
     let hold = NewHold {
         // A hold that names none is for all cameras.
@@ -392,9 +432,9 @@ async fn place_hold(
         to_us: job.to_us,
         until_us,
         // With the id, it differs from the hold of an earlier export of the same case, and so isn't refused as a duplicate.
-        reason: excerpt(&format!("export {}, case {number}: {reason}", job.id)),
+        reason: excerpt(&format!("export {}{subject}", job.id)),
         by: job.exported_by.clone().unwrap_or_default(),
-        dry_run,
+        dry_run: new.dry_run,
     };
     holds.place(job.site.clone(), hold).await
 }

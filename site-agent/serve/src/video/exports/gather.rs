@@ -1,18 +1,21 @@
-//! Gets the footage of a case here before it is exported.
+//! Waits until the period of a job is recorded, and gets the footage of a case here, before it is exported.
 //!
-//! A case waits only for a site that is connected. That of a burgled shop must not wait for a recorder that is gone.
+//! A case waits long only for a site that is connected. That of a burgled shop must not wait for a recorder that is gone.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::footage::Job;
 use api::status::human;
-use timeline::coverage::{RecordingCompleteness, SpanKind};
+use timeline::coverage::{CoverageState, Span, SpanKind, Viewpoint};
 use wire::clock::{now, wall};
-use wire::{ReplicationMode, StreamId, TimeRange};
+use wire::{RangeSet, ReplicationMode, StreamId, TimeRange, UnixMicros};
 
+use super::story::footage_of_still;
 use crate::context::app::{ApiState, blocking};
 use crate::context::fetches::{FootageFetcher, WantedFootage};
+use crate::context::stand_ins::{times, with_pictures};
 use crate::http::error::ApiError;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -20,15 +23,26 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const RECONNECTION_MAX: Duration = Duration::from_secs(60);
 /// A fetch is given up if no segment arrives for so long.
 const STALL_MAX: Duration = Duration::from_secs(600);
-/// By then, the segment in which a clip ends has usually been closed.
-const CLOSED_AFTER: Duration = Duration::from_secs(30);
+/// So long after a period, its last segment has been closed, or salvaged if its recorder has died.
+const CLOSED_AFTER: Duration = Duration::from_secs(60);
+/// A connected site has so long to say what it has recorded.
+const REPORTED_WITHIN: Duration = Duration::from_secs(120);
 
-/// What a case should wait for.
+/// What a job should wait for.
 #[derive(Default)]
 pub(super) struct Lacking {
     at_site: Vec<(StreamId, TimeRange)>,
-    /// A clip ends in a segment that is still being recorded.
+    /// More footage is about to be finished or reported.
     is_unfinished: bool,
+}
+
+/// What decides how long a camera or clip is waited for.
+#[derive(Clone, Copy)]
+struct Circumstances {
+    now: UnixMicros,
+    ordered: UnixMicros,
+    /// Whether this is a hub to which the site is connected.
+    is_connected: bool,
 }
 
 pub(super) fn can_be_fetched(what: &SpanKind) -> bool {
@@ -41,36 +55,64 @@ pub(super) fn can_be_fetched(what: &SpanKind) -> bool {
 impl Lacking {
     /// Nothing if that can't be found out: the export then says why.
     pub(super) async fn of(shared: &Arc<ApiState>, job: &Job) -> Self {
+        if wall() < job.to_us {
+            return Self { is_unfinished: true, ..Self::default() };
+        }
         let job = job.clone();
         let look = move |shared: &ApiState| {
+            let videos = job.parts().map(|part| (part.stream.clone(), part.range));
+            let stills = job.stills.iter().flat_map(|still| footage_of_still(shared, &job, &still.moment));
             let mut lacking = Self::default();
-            for part in job.parts().filter(|_| job.case.is_some()) {
-                let spans = shared.timeline(&job.site, part.stream, part.range)?.spans;
-                if shared.fetcher.is_some() && spans.iter().any(|span| can_be_fetched(&span.what)) {
-                    lacking.at_site.push((part.stream.clone(), part.range));
+            for (requested, range) in videos.chain(stills) {
+                let viewpoint = shared.footage_of_job(&job, &requested).context.viewpoint;
+                let is_connected = viewpoint == Viewpoint::Vault { late: None };
+                let mut streams = Vec::new();
+                for stream in shared.streams_of_job(&job, &requested) {
+                    let spans = shared.timeline(&job.site, &stream, range)?.spans;
+                    streams.push((stream, spans));
                 }
-                let is_open = |what: &SpanKind| {
-                    matches!(
-                        what,
-                        SpanKind::Pending { .. }
-                            | SpanKind::Recorded { place: RecordingCompleteness::Tail, .. }
-                    )
-                };
-                if part.clip.is_none() || wall() >= part.range.end + CLOSED_AFTER {
-                    continue;
-                }
-                lacking.is_unfinished |= spans.iter().any(|span| is_open(&span.what));
-                let is_here = spans.iter().all(|span| matches!(span.what, SpanKind::Recorded { .. }));
-                if job.other_streams && !is_here {
-                    for other in shared.other_streams(&shared.known(), (&job.site, part.stream)) {
-                        let spans = shared.timeline(&job.site, &other, part.range)?.spans;
-                        lacking.is_unfinished |= spans.iter().any(|span| is_open(&span.what));
-                    }
-                }
+                lacking.add(
+                    range,
+                    &streams,
+                    Circumstances { now: wall(), ordered: job.created_us, is_connected },
+                );
+            }
+            if job.case.is_none() || shared.fetcher.is_none() {
+                lacking.at_site.clear();
             }
             Ok(lacking)
         };
         blocking(shared, move |shared| look(shared)).await.unwrap_or_default()
+    }
+
+    /// Adds a camera or clip. Each of its `streams`, the best first, matters only where no better one has or gets the footage.
+    fn add(&mut self, range: TimeRange, streams: &[(StreamId, Vec<Span>)], circumstances: Circumstances) {
+        let Circumstances { now, ordered, is_connected } = circumstances;
+        let is_recent = now < range.end + CLOSED_AFTER;
+        let may_report = is_connected && now < range.end.max(ordered) + REPORTED_WITHIN;
+        let mut wanted = times([range]);
+        let mut unreported = RangeSet::new();
+        for (stream, spans) in streams {
+            let wanted_where = |counts: &dyn Fn(&SpanKind) -> bool| {
+                times(spans.iter().filter(|span| counts(&span.what)).map(Span::time)).intersection(&wanted)
+            };
+            let [here, open, pending] =
+                [CoverageState::Recorded, CoverageState::Tail, CoverageState::Pending]
+                    .map(|state| wanted_where(&|what| what.state() == state));
+            let at_site = wanted_where(&can_be_fetched);
+            // The rest of an open segment may stay at the site too, unless it is asked for.
+            let from_site = if is_connected { at_site.union(&open).union(&pending) } else { RangeSet::new() };
+            if !at_site.is_empty() || !from_site.is_empty() {
+                self.at_site.push((stream.clone(), range));
+            }
+            self.is_unfinished |= (is_recent && !open.is_empty()) || (may_report && !pending.is_empty());
+            unreported = unreported.union(&pending);
+            wanted = wanted.difference(&here.union(&open).union(&from_site));
+            unreported = unreported.intersection(&wanted);
+            wanted = with_pictures(&wanted);
+        }
+        // A standby may yet bring this time, or at a site the recorder.
+        self.is_unfinished |= is_recent && !unreported.is_empty();
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -78,41 +120,48 @@ impl Lacking {
     }
 }
 
+/// The ids of the fetches that a job has begun, by their stream, start and end.
+type Begun = BTreeMap<(StreamId, UnixMicros, UnixMicros), u64>;
+
 /// Returns why footage stays at the site, if some does.
 pub(super) async fn gather(shared: &Arc<ApiState>, job: &Job, mut lacking: Lacking) -> Option<String> {
     let say = |detail: String| shared.exports.set_detail(&job.id, detail);
-    let began = now();
-    while lacking.is_unfinished
-        && began.elapsed() < CLOSED_AFTER
-        && say("the last seconds are still being recorded".to_owned())
-    {
+    let mut begun = Begun::new();
+    loop {
+        let mut failure = None;
+        // One at a time, since a caller has only a share of the hub's fetches.
+        for (stream, range) in lacking.at_site {
+            let wanted = WantedFootage { by: job.by.clone(), site: job.site.clone(), stream, range };
+            failure = fetch(shared.fetcher.as_deref()?, wanted, &mut begun, &say).await.err().or(failure);
+        }
+        if !lacking.is_unfinished || !say("the last seconds are still being recorded".to_owned()) {
+            return failure;
+        }
         tokio::time::sleep(POLL_INTERVAL).await;
         lacking = Lacking::of(shared, job).await;
     }
-    let (fetcher, mut failure) = (shared.fetcher.as_deref()?, None);
-    // One at a time, since a caller has only a share of the hub's fetches.
-    for (stream, range) in lacking.at_site {
-        let wanted = WantedFootage { by: job.by.clone(), site: job.site.clone(), stream, range };
-        failure = fetch(fetcher, wanted, &say).await.err().or(failure);
-    }
-    failure
 }
 
-/// `say` returns whether the case is still wanted.
+/// Returns when all segments that are known so far have arrived. `say` returns whether the case is still wanted.
 async fn fetch(
     fetcher: &dyn FootageFetcher,
     wanted: WantedFootage,
+    begun: &mut Begun,
     say: &(dyn Fn(String) -> bool + Sync),
 ) -> Result<(), String> {
-    let (camera, in_words) = (wanted.stream.camera().to_owned(), |error: ApiError| error.to_string());
-    if !say(format!("fetching camera {camera} from the site")) {
-        return Ok(());
-    }
-    let id = fetcher.begin(wanted).await.map_err(in_words)?;
+    let camera = wanted.stream.camera().to_owned();
+    let in_words = |error: ApiError| error.to_string();
+    let key = (wanted.stream.clone(), wanted.range.start, wanted.range.end);
+    let id = match begun.get(&key).copied() {
+        Some(id) => id,
+        None if !say(format!("fetching camera {camera} from the site")) => return Ok(()),
+        None => fetcher.begin(wanted).await.map_err(in_words)?,
+    };
+    begun.insert(key, id);
     let (mut connected_at, mut advanced_at, mut held) = (None::<Instant>, now(), 0);
     loop {
         let progress = fetcher.progress(id).await.map_err(in_words)?;
-        let has_arrived = progress.connected && progress.left.segments <= progress.lost.segments;
+        let has_arrived = progress.connected && progress.left.segments == 0;
         if progress.fetch.done
             || has_arrived
             || !say(format!(
@@ -133,5 +182,72 @@ async fn fetch(
             return Err(format!("the site has sent none of it for {}", human::duration(STALL_MAX)));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use timeline::coverage::{GapCause, RecordingCompleteness};
+    use wire::{LedgerId, OriginId, SegmentNumber, Seq};
+
+    use super::*;
+
+    const SECOND: i64 = 1_000_000;
+    const PERIOD: TimeRange = TimeRange::from_micros(0, 20 * SECOND);
+
+    /// Each stream has a letter for each ten seconds. Returns the streams that are fetched, and whether the job waits.
+    fn lacking(main: &str, sub: &str, now_s: i64, is_connected: bool) -> (Vec<String>, bool) {
+        let streams = [("till/main", main), ("till/sub", sub)].map(|(name, letters)| {
+            let stream: StreamId = name.parse().unwrap();
+            let ledger = || LedgerId { origin: OriginId([1; 16]), stream: stream.clone() };
+            let recorded = |place| SpanKind::Recorded {
+                ledger: ledger(),
+                seq: None,
+                segment: SegmentNumber(0),
+                place,
+                acked: false,
+            };
+            let span = |(index, letter): (i64, char)| Span {
+                start: UnixMicros(index * 10 * SECOND),
+                end: UnixMicros((index + 1) * 10 * SECOND),
+                what: match letter {
+                    'r' => recorded(RecordingCompleteness::Complete),
+                    't' => recorded(RecordingCompleteness::Tail),
+                    's' => SpanKind::AtSite {
+                        ledger: ledger(),
+                        seq: Seq(0),
+                        replicate: ReplicationMode::OnDemand,
+                    },
+                    'p' => SpanKind::Pending { detail: String::new() },
+                    _ => SpanKind::Gap { cause: GapCause::HostDown, detail: String::new() },
+                },
+            };
+            let spans = Vec::from_iter((0..).zip(letters.chars()).map(span));
+            (stream, spans)
+        });
+        let now = UnixMicros(now_s * SECOND);
+        let mut lacking = Lacking::default();
+        lacking.add(PERIOD, &streams, Circumstances { now, ordered: PERIOD.end, is_connected });
+        (
+            lacking.at_site.iter().map(|(stream, _)| stream.stream().to_owned()).collect(),
+            lacking.is_unfinished,
+        )
+    }
+
+    #[test]
+    fn the_best_stream_of_each_moment_is_waited_for_and_fetched() {
+        let only = |stream: &str| vec![stream.to_owned()];
+        assert_eq!(lacking("rr", "st", 21, true), (vec![], false));
+        assert_eq!(lacking("rt", "rr", 21, true), (only("main"), true));
+        assert_eq!(lacking("sp", "rr", 100, true), (only("main"), true));
+        assert_eq!(lacking("r-", "rs", 21, true), (only("sub"), false));
+        assert_eq!(lacking("r-", "rt", 21, false), (vec![], true));
+    }
+
+    #[test]
+    fn a_site_that_is_away_is_waited_for_briefly_and_only_where_no_stream_has_footage() {
+        assert_eq!(lacking("rp", "rr", 21, false), (vec![], false));
+        assert_eq!(lacking("rp", "rp", 21, false), (vec![], true));
+        assert_eq!(lacking("tp", "tp", 81, false), (vec![], false));
     }
 }

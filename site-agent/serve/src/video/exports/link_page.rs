@@ -11,6 +11,7 @@ use axum::response::Response;
 use wire::{TimeRange, UnixMicros};
 
 use super::markup::{LINK_HEAD, MORE_EVENTS, Page, title};
+use super::report::INCOMPLETE;
 use super::times::LocalTimes;
 use crate::http::html;
 use crate::video::verifier;
@@ -35,6 +36,9 @@ impl<'a> LinkPage<'a> {
     fn write(job: &'a Job, link: &CaseLink, path: &'a str) -> Page {
         let mut all = Self { page: Page::default(), job, times: LocalTimes::of(job), path };
         all.head(link);
+        if job.is_incomplete() && !job.files.iter().any(ExportedFile::has_failed) {
+            all.page.warning(&format!("{INCOMPLETE} The report names each time."));
+        }
         all.page.markup(CHECK_FORM);
         all.page.markup("<div class=\"cameras\">\n");
         for (index, part) in job.parts().enumerate() {
@@ -139,12 +143,12 @@ impl<'a> LinkPage<'a> {
         page.markup(
             "<time></time></figcaption>\n</figure>\n<div class=\"unplayable\" role=\"status\"></div>\n",
         );
-        if file.check.as_ref().is_some_and(|check| check.verdict == FileVerdict::Failed) {
+        if file.has_failed() {
             page.warning("This video failed the sender's own check. The report says why.");
         }
         file.stand_in_note().iter().for_each(|note| page.element("p", note));
         if file.incomplete {
-            page.warning("This video is incomplete: a server that has a part of it was down.");
+            page.warning("This video is incomplete.");
         }
         file.stopped.iter().for_each(|why| page.warning(&format!("This video ends early: {why}.")));
     }

@@ -68,8 +68,9 @@ pub(crate) async fn create_case_link(
     let draft =
         CaseLink { by_created_us: caller.principal().created, ..draft(&job, &new, caller.name(), now)? };
     let protected = if new.with_password { ", with a password" } else { "" };
+    let incomplete = if job.is_incomplete() { "; the case is incomplete" } else { "" };
     let what = format!(
-        "gives {} to {} until {}{protected}",
+        "gives {} to {} until {}{protected}{incomplete}",
         subject(&job),
         draft.recipient,
         rfc3339(draft.until_us)

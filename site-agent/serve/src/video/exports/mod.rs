@@ -10,6 +10,7 @@ mod cut_copy;
 mod files;
 mod gather;
 mod http;
+mod left_out;
 mod link_page;
 mod link_password;
 pub(crate) mod links;
@@ -31,7 +32,7 @@ use std::io::{self, Write};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use api::footage::{ExportReport, Job, JobPart, JobState, REPORT_FILE};
+use api::footage::{ExportReport, Job, JobPart, JobState, LeftOut, Omission, REPORT_FILE};
 use audit::Record;
 use service::workers::Worker;
 use tokio::sync::Semaphore;
@@ -39,6 +40,7 @@ use tokio::task::JoinSet;
 use wire::permit::DeletionPermit;
 
 use self::gather::Lacking;
+use self::left_out::{PartOutcome, StreamOutcome};
 use self::masked_copy::MaskedCopy;
 use self::report::ReportedFile;
 use self::viewing_copy::ViewingCopies;
@@ -61,6 +63,32 @@ const AGEING_INTERVAL: Duration = Duration::from_secs(2);
 const CONVERTING_MAX: usize = 4;
 /// The files that the control log takes of a case besides its report. Originals, stand-ins and stills always fit.
 const PICTURE_FILES_MAX: usize = 64;
+
+/// The originals of a job.
+#[derive(Default)]
+struct Videos {
+    streams: Vec<ExportedStream>,
+    /// One for each of the job's cameras or clips.
+    outcomes: Vec<PartOutcome>,
+    /// Why footage has stayed at the site.
+    fetch_failure: Option<String>,
+}
+
+impl Videos {
+    /// What the job's videos and their cut copies lack.
+    fn left_out(&self, job: &Job) -> Vec<LeftOut> {
+        let parts = job.parts().zip(&self.outcomes);
+        let all = parts.flat_map(|(part, outcome)| outcome.left_out(part.clip, job.cut_copy_of(&part)));
+        let explained = |one: LeftOut| match (&self.fetch_failure, one.reason) {
+            (Some(why), Omission::AtSite | Omission::Arriving) => LeftOut {
+                why: format!("{}, and can't be fetched now: {why}", one.reason.description()),
+                ..one
+            },
+            _ => one,
+        };
+        all.map(explained).collect()
+    }
+}
 
 /// Writes the videos of one job after the other, until the API has ended. A case fetches its footage and makes its viewing copies
 /// beside that, so that no other job waits for either.
@@ -89,7 +117,9 @@ pub(crate) async fn work(shared: Weak<ApiState>) {
         let (working, of) = (strong.clone(), job.clone());
         let written = background::run_now(move || working.write_videos(&of, gathered)).await;
         let may_need_cut_copies = !job.sights.is_empty();
-        if may_need_cut_copies || written.iter().flatten().any(|one| one.to_convert.is_some()) {
+        if may_need_cut_copies
+            || written.iter().flat_map(|videos| &videos.streams).any(|one| one.to_convert.is_some())
+        {
             let converting = converting.clone();
             beside.spawn(async move {
                 let _turn = converting.acquire().await; // it is never closed
@@ -101,7 +131,7 @@ pub(crate) async fn work(shared: Weak<ApiState>) {
     }
 }
 
-async fn complete(shared: Arc<ApiState>, job: Job, written: Result<Vec<ExportedStream>, ApiError>) {
+async fn complete(shared: Arc<ApiState>, job: Job, written: Result<Videos, ApiError>) {
     let (id, working) = (job.id.clone(), shared.clone());
     let done = background::run_now(move || working.write_rest(job, written?)).await;
     shared.record_fingerprints(&id).await;
@@ -140,48 +170,68 @@ impl ApiState {
         })
     }
 
-    fn write_videos(&self, job: &Job, gathered: Option<Gathering>) -> Result<Vec<ExportedStream>, ApiError> {
+    fn write_videos(&self, job: &Job, gathered: Option<Gathering>) -> Result<Videos, ApiError> {
         if self.cases.as_ref().is_some_and(|hub| hub.get(&job.id).is_some()) {
             // The hub took it just before a crash. A second export would have other bytes.
-            return self.exports.hand_over(&job.id).map(|()| Vec::new()).map_err(ApiError::internal);
+            return self.exports.hand_over(&job.id).map(|()| Videos::default()).map_err(ApiError::internal);
         }
         // Chosen before any file is written, so that footage which arrives meanwhile is in one of the two.
         let stand_ins = job.parts().map(|part| self.stand_in_for_part(job, &part));
         let stand_ins = stand_ins.collect::<Result<Vec<_>, _>>()?;
-        let mut parts = Vec::new();
-        for (part, stand_in) in job.parts().zip(&stand_ins) {
-            parts.push(part);
-            parts.extend(stand_in.as_ref().map(|stream| JobPart { stream, ..part }));
-        }
+        let sources = job.parts().zip(&stand_ins).map(|(part, stand_in)| {
+            let of_stand_in = stand_in.as_ref().map(|stream| JobPart { stream, ..part });
+            Vec::from_iter([part].into_iter().chain(of_stand_in))
+        });
+        let sources = Vec::from_iter(sources);
         let folder = self.exports.folder(&job.id);
-        let count = parts.len();
-        let needs_cut_copy = parts.iter().any(|part| matches!(self.period_to_cut(job, part), Ok(Some(_))));
+        let count = sources.iter().flatten().count();
+        let needs_cut_copy =
+            sources.iter().flatten().any(|part| matches!(self.period_to_cut(job, part), Ok(Some(_))));
         self.exports
             .change_job(&job.id, |job| (job.state, job.detail) = (JobState::Running, String::new()))
             .map_err(ApiError::internal)?;
         fs::create_dir_all(&folder).map_err(ApiError::internal)?;
         let progress = |cameras: f64| self.exports.set_progress(&job.id, cameras / count as f64);
-        let (mut streams, mut cameras_done) = (Vec::new(), 0.0);
-        for part in parts {
-            let one = self.export_stream(job, &part, &folder, &|done| progress(cameras_done + done))?;
-            cameras_done +=
-                if one.as_ref().is_some_and(|one| one.to_convert.is_some()) { ORIGINAL_SHARE } else { 1.0 };
-            let Some(one) = one else { continue };
-            let file = job.masking.is_none().then(|| one.reported.file.clone());
-            self.exports.change_job(&job.id, |job| job.files.extend(file)).map_err(ApiError::internal)?;
-            streams.push(one);
+        let mut videos = Videos::default();
+        if let Some(Gathering::Over { failure }) = gathered {
+            videos.fetch_failure = failure;
         }
-        match gathered {
-            _ if !streams.is_empty() || needs_cut_copy => Ok(streams),
-            Some(Gathering::Over { failure: Some(why) }) => Err(ApiError::not_found(format!(
-                "the footage is still at the site, and can't be fetched now: {why}"
-            ))),
-            _ => Err(ApiError::not_found("nothing was recorded in this range")),
+        let mut cameras_done = 0.0;
+        for (part, sources) in job.parts().zip(&sources) {
+            let mut files = Vec::new();
+            for source in sources {
+                let one = self.export_stream(job, source, &folder, &|done| progress(cameras_done + done))?;
+                cameras_done += if one.as_ref().is_some_and(|one| one.to_convert.is_some()) {
+                    ORIGINAL_SHARE
+                } else {
+                    1.0
+                };
+                let Some(one) = one else { continue };
+                let ReportedFile { file, report } = &one.reported;
+                files.push((
+                    source.stream.clone(),
+                    StreamOutcome::of_file(&file.camera, report, file.incomplete),
+                ));
+                let listed = job.masking.is_none().then(|| file.clone());
+                self.exports
+                    .change_job(&job.id, |job| job.files.extend(listed))
+                    .map_err(ApiError::internal)?;
+                videos.streams.push(one);
+            }
+            videos.outcomes.push(self.outcome_of_part(job, &part, files)?);
         }
+        if !videos.streams.is_empty() || needs_cut_copy {
+            return Ok(videos);
+        }
+        Err(ApiError::not_found(match videos.left_out(job).first() {
+            Some(LeftOut { why, advice, .. }) => format!("the footage is {why}. {advice}"),
+            None => "nothing was recorded in this range".to_owned(),
+        }))
     }
 
     /// The copies, the stills and the report.
-    fn write_rest(&self, mut job: Job, mut streams: Vec<ExportedStream>) -> Result<(), ApiError> {
+    fn write_rest(&self, mut job: Job, mut videos: Videos) -> Result<(), ApiError> {
+        let mut streams = std::mem::take(&mut videos.streams);
         let folder = self.exports.folder(&job.id);
         let count = job.parts().count().max(streams.len()) as f64;
         let mut copies_left = PICTURE_FILES_MAX.saturating_sub(streams.len() + job.stills.len());
@@ -231,7 +281,7 @@ impl ApiState {
             let store = |job: &mut Job| job.files[index].clone_from(file);
             self.exports.change_job(&job.id, store).map_err(ApiError::internal)?;
         }
-        let files = Vec::from_iter(streams.into_iter().map(|one| one.reported));
+        let mut files = Vec::from_iter(streams.into_iter().map(|one| one.reported));
         if !self.exports.set_progress(&job.id, 1.0) {
             return Ok(()); // it was deleted with its folder, or the hub has it
         }
@@ -247,6 +297,15 @@ impl ApiState {
             )));
         }
         job.stills = story::make_stills(self, &job);
+        let mut left_out = videos.left_out(&job);
+        for ReportedFile { file, .. } in &mut files {
+            file.incomplete |= left_out.iter().any(|one| one.camera == file.camera && one.clip == file.clip);
+        }
+        for still in &job.stills {
+            left_out.extend(self.left_out_still(&job, still)?);
+        }
+        job.complete = Some(left_out.is_empty() && !files.iter().any(|one| one.file.has_failed()));
+        job.left_out = left_out;
         self.write_report(&job, &files).map_err(ApiError::internal)
     }
 
@@ -261,6 +320,9 @@ impl ApiState {
         self.exports.change_job(&job.id, |stored| {
             stored.report = Some(report);
             stored.authorities = authorities;
+            stored.files = files.iter().map(|one| one.file.clone()).collect();
+            stored.complete = job.complete;
+            stored.left_out = job.left_out.iter().take(check::LISTED_MAX).cloned().collect();
             stored.stills.clone_from(&job.stills);
             stored.cut_copies.clone_from(&job.cut_copies);
         })

@@ -13,7 +13,7 @@ use crate::context::stand_ins::StandIn;
 #[derive(Debug, Default)]
 pub(super) struct Amounts {
     exported: Duration,
-    /// In segments that aren't closed, which an export leaves out.
+    /// In segments that aren't closed, or in the future. An export waits for it.
     unfinished: Duration,
     /// The part of `exported` that has to come from the site first.
     fetched: Duration,
@@ -35,7 +35,7 @@ impl Amounts {
     fn add<'a>(&mut self, spans: impl IntoIterator<Item = &'a Span>) {
         for span in spans {
             match span.what {
-                SpanKind::Recorded { place: RecordingCompleteness::Tail, .. } => {
+                SpanKind::Recorded { place: RecordingCompleteness::Tail, .. } | SpanKind::Future => {
                     self.unfinished += span.duration()
                 }
                 SpanKind::Recorded { .. } => self.exported += span.duration(),
@@ -87,9 +87,7 @@ impl Amounts {
         }
         if !self.unfinished.is_zero() {
             let length = seconds(self.unfinished);
-            parts.push(format!(
-                "{length} at the end can't be proven yet, and may be left out: wait a minute to be sure"
-            ));
+            parts.push(format!("{length} at the end are not finished yet, and are waited for"));
         }
         parts.join("; ")
     }
@@ -105,7 +103,7 @@ pub(super) fn describe_stand_ins(stand_ins: &[StandIn], are_taken: bool) -> Stri
     let length = seconds(stand_ins.iter().map(|one| one.adds).sum());
     let outcome = match are_taken {
         true => "is added wherever footage is left out",
-        false => "--other-streams adds (`other_streams` in the API)",
+        false => "`other_streams` adds",
     };
     format!("; {length} of that are here in the stream {names}, which {outcome}")
 }
@@ -154,7 +152,7 @@ mod tests {
         );
         let with_tail = said(&[(&held, 21_000), (&tail, 9000)]);
         assert!(
-            with_tail.starts_with("export 21 s of it; 9 s at the end can't be proven yet"),
+            with_tail.starts_with("export 21 s of it; 9 s at the end are not finished yet"),
             "{with_tail}"
         );
         assert!(amounts(&[(&gap, 1), (&tail, 1)]).has_footage() && !amounts(&[(&gap, 1)]).has_footage());

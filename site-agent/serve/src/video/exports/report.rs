@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::footage::{CaseStill, CutCopy, ExportedFile, Job, ViewingCopy};
+use api::footage::{CaseStill, CutCopy, ExportedFile, Job, LeftOut, ViewingCopy};
 use api::status::human;
 use media::proof::{Report, ShowTime, Verdict, caveats, statements, verdict_line};
 use wire::UnixMicros;
@@ -28,6 +28,17 @@ audit log: <code>certutil -hashfile FILE SHA256</code> on Windows, <code>shasum 
 camera saw what was really there, or that a clock was right.</p>
 ";
 
+pub(super) const INCOMPLETE: &str =
+    "Incomplete: it lacks footage of the requested time that was recorded, or may have been.";
+
+/// A line for each time that a job's files lack.
+fn left_out(job: &Job, times: &LocalTimes) -> Vec<String> {
+    let line = |one: &LeftOut| {
+        format!("{}, {}: {}", job.camera_title(&one.camera), times.range(one.from_us, one.to_us), one.why)
+    };
+    job.left_out.iter().map(line).collect()
+}
+
 pub(super) struct ReportedFile {
     pub(super) file: ExportedFile,
     pub(super) report: Report,
@@ -48,6 +59,10 @@ pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) 
     page.code_fact("Export", &job.id);
     authorities.iter().for_each(|fingerprint| page.authority(fingerprint));
     page.markup("</table>\n");
+    if !job.left_out.is_empty() {
+        page.warning(INCOMPLETE);
+        page.list("Left out", &left_out(job, &times));
+    }
     for part in job.parts() {
         let camera = job.part_title(&part);
         let mut own = files.iter().filter(|one| part.has(&one.file)).peekable();
@@ -100,7 +115,7 @@ fn verdict(report: &Report) -> String {
 fn warnings(camera: &str, ReportedFile { file, report }: &ReportedFile) -> Vec<String> {
     let verdict = (report.verdict != Verdict::Verified || !caveats(report).is_empty())
         .then(|| format!("{camera}: {}", self::verdict(report)));
-    let incomplete = file.incomplete.then(|| format!("{camera}: incomplete, since a hub node was down."));
+    let incomplete = file.incomplete.then(|| format!("{camera}, {}: incomplete.", file.name));
     let stopped = file.stopped.as_ref().map(|why| format!("{camera}: the file ends early: {why}."));
     let stand_in = file.stand_in_note().map(|note| format!("{camera}, {}: {note}", file.name));
     [stand_in, verdict, incomplete, stopped].into_iter().flatten().collect()

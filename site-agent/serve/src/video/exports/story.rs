@@ -5,9 +5,9 @@ use std::io::Write;
 use api::events::{TypedEvent, kinds};
 use api::footage::{CaseStill, ClipEvent, ClipEvents, Job, JobPart, StillFile, StillMoment};
 use archive::{EventOrder, EventSearch};
-use playback::still::{FULL_WIDTH, decode, read};
+use playback::still::{FULL_WIDTH, LENGTH, decode, read};
 use timeline::others::search_events;
-use wire::TimeRange;
+use wire::{StreamId, TimeRange};
 
 use archive::footage_files::ExportFile;
 use wire::text::is_shown;
@@ -59,19 +59,30 @@ pub(super) fn make_stills(shared: &ApiState, job: &Job) -> Vec<CaseStill> {
     (1..).zip(&job.stills).map(make).collect()
 }
 
+/// The stream and the time of which a still is made.
+pub(super) fn footage_of_still(
+    shared: &ApiState,
+    job: &Job,
+    moment: &StillMoment,
+) -> Result<(StreamId, TimeRange), ApiError> {
+    let query = StreamQuery { stream: job.streams.first().map(|stream| stream.stream().to_owned()) };
+    let (_, stream) = resolve_stream(shared, job.site.as_str(), &moment.camera, &query)?;
+    Ok((stream, TimeRange::new(moment.at_us, moment.at_us + LENGTH)))
+}
+
 fn make_still(
     shared: &ApiState,
     job: &Job,
     number: usize,
     moment: &StillMoment,
 ) -> Result<StillFile, ApiError> {
-    let query = StreamQuery { stream: job.streams.first().map(|stream| stream.stream().to_owned()) };
-    let (site, stream) = resolve_stream(shared, job.site.as_str(), &moment.camera, &query)?;
+    let (stream, _) = footage_of_still(shared, job, moment)?;
+    let site = &job.site;
     let sight = job.sight(&moment.camera);
-    let wanted = job.other_streams.then(|| shared.footage(&site, &stream, sight.clone()));
+    let wanted = job.other_streams.then(|| shared.footage(site, &stream, sight.clone()));
     let stand_in = wanted.and_then(|wanted| shared.stand_in_for_still(&wanted, moment.at_us));
     let (footage, skip) =
-        read(&shared.footage(&site, stand_in.as_ref().unwrap_or(&stream), sight), moment.at_us)?;
+        read(&shared.footage(site, stand_in.as_ref().unwrap_or(&stream), sight), moment.at_us)?;
     // The daemon's runtime may end while this thread still works.
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(ApiError::internal)?;
