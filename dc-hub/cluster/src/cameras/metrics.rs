@@ -34,11 +34,15 @@ pub fn encode(
     metrics
         .gauge(
             "holdfast_camera_last_recorded_timestamp_seconds",
-            "Unix time when footage was last written to a recorder's disk, or this node's start time if \
-             unknown.",
+            "Unix time when footage was last written to a recorder's disk. If that is unknown: since when \
+             this node has watched the camera.",
         )
         .values(cameras().map(|(camera, status)| {
-            let at = snapshot.wall(status.last_durable.unwrap_or(snapshot.began));
+            let looked_since = match status.recorded_by {
+                RecordedBy::Nobody(_) => status.since,
+                _ => snapshot.began,
+            };
+            let at = snapshot.wall(status.last_durable.unwrap_or(looked_since));
             ([("site", camera.site()), ("camera", camera.local())], seconds(at))
         }));
     metrics

@@ -33,7 +33,7 @@ pub struct CameraStatus {
     /// Who records it now.
     pub recorded_by: RecordedBy,
     /// If recorded: since when by this recorder. If not recorded: since footage last became durable. If
-    /// unknown: since the last heartbeat of the site's recorder.
+    /// unknown: since the last heartbeat of the site's recorder. If there was none: since this node has known of the camera.
     pub since: BootInstant,
     /// When a heartbeat of any recorder last reported new durable footage.
     pub last_durable: Option<BootInstant>,
@@ -170,7 +170,6 @@ pub struct RecordingTracker {
     me: NodeId,
     timers: DetectorTimers,
     sites: BTreeMap<SiteId, SiteRecorders>,
-    began: BootInstant,
     /// Silence before this doesn't count: this node itself had a problem.
     since: BootInstant,
     busy: Busy,
@@ -179,7 +178,7 @@ pub struct RecordingTracker {
 impl RecordingTracker {
     /// Begins at `now`, having heard nothing.
     pub fn new(me: NodeId, timers: DetectorTimers, now: BootInstant) -> Self {
-        Self { me, timers, sites: BTreeMap::new(), began: now, since: now, busy: Busy::default() }
+        Self { me, timers, sites: BTreeMap::new(), since: now, busy: Busy::default() }
     }
 
     /// A heartbeat of any recorder of `site`, with or without authority, also in a drill. There is no `path` if another
@@ -265,7 +264,7 @@ impl RecordingTracker {
         name: &SiteId,
     ) -> &BTreeMap<CameraId, CameraStatus> {
         let site = self.sites.entry(name.clone()).or_default();
-        site.update((now, self.since, self.began), (self.me, &self.timers, self.busy), state, name)
+        site.update((now, self.since), (self.me, &self.timers, self.busy), state, name)
     }
 
     fn site(&mut self, site: &SiteId) -> &mut SiteRecorders {

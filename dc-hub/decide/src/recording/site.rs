@@ -35,6 +35,8 @@ pub(super) struct SiteRecorders {
     /// The ids of the site's cameras, used until its recorder is heard.
     reported_cameras: BTreeSet<CameraId>,
     cameras: BTreeMap<CameraId, CameraStatus>,
+    /// When this node first knew of each camera. The camera may not have existed before, so no outage is dated earlier.
+    known_since: BTreeMap<CameraId, BootInstant>,
 }
 
 /// The end of a run of the site's own recorder.
@@ -67,8 +69,6 @@ struct SiteView<'a> {
     now: BootInstant,
     /// Silence is counted from here at the earliest.
     since: BootInstant,
-    /// When this node was started.
-    began: BootInstant,
     timers: &'a DetectorTimers,
     busy: Busy,
     me: NodeId,
@@ -132,7 +132,7 @@ impl SiteRecorders {
     /// Updates the state of all cameras.
     pub(super) fn update(
         &mut self,
-        (now, since, began): (BootInstant, BootInstant, BootInstant),
+        (now, since): (BootInstant, BootInstant),
         (me, timers, busy): (NodeId, &DetectorTimers, Busy),
         state: &ControlState,
         name: &SiteId,
@@ -141,7 +141,7 @@ impl SiteRecorders {
             self.cameras.clear();
             return &self.cameras;
         };
-        let look = SiteView { now, since, began, timers, busy, me, membership: state.membership(), site };
+        let look = SiteView { now, since, timers, busy, me, membership: state.membership(), site };
         let home = self.home(&look);
         let status = |camera: &CameraId| (camera.clone(), self.status(&look, &home, camera));
         let cameras = match self.by_host.get(&site.spec.home) {
@@ -150,6 +150,11 @@ impl SiteRecorders {
             None => self.reported_cameras.iter().map(status).collect(),
         };
         self.cameras = cameras;
+        if !self.known_since.keys().eq(self.cameras.keys()) {
+            let known_since =
+                |camera: &CameraId| (camera.clone(), *self.known_since.get(camera).unwrap_or(&now));
+            self.known_since = self.cameras.keys().map(known_since).collect();
+        }
         &self.cameras
     }
 
@@ -165,7 +170,8 @@ impl SiteRecorders {
             RecordedBy::Nobody(_) => last_durable,
             RecordedBy::Unknown(_) => home.map(|home| home.at),
         };
-        CameraStatus { recorded_by, since: since.unwrap_or(look.began), last_durable }
+        let since = since.or_else(|| self.known_since.get(camera).copied()).unwrap_or(look.now);
+        CameraStatus { recorded_by, since, last_durable }
     }
 
     fn recorded(&self, look: &SiteView<'_>, home: &HomeRecorder<'_>, camera: &CameraId) -> RecordedBy {

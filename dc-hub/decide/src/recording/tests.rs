@@ -153,3 +153,18 @@ fn the_camera_list_follows_the_sites_latest_report() {
     scene.silence(secs(60));
     assert_eq!(listed(&mut scene), both[1..]);
 }
+
+#[test]
+fn a_new_camera_is_not_unrecorded_since_before_it_existed() {
+    let mut scene = TrackerFixture::new(ms(500));
+    let dead = |beat: &mut Heartbeat| {
+        beat.cameras[0].state = CameraState::Down;
+        beat.cameras[0].durable = None;
+    };
+    scene.silence(secs(3600)).beats(ms(500), dead);
+    let added = scene.now;
+    assert_eq!(scene.camera().since, added);
+    scene.beats(secs(60), dead);
+    assert_eq!(scene.camera().since, added);
+    assert_eq!(scene.cause(), Some(OutageCause::CameraDown));
+}
