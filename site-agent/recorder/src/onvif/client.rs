@@ -116,6 +116,7 @@ fn any_certificate() -> TlsConfig {
     TlsConfig::builder().unversioned_rustls_crypto_provider(provider).disable_verification(true).build()
 }
 
+#[derive(Clone)]
 pub(super) struct Client<'a> {
     agent: Agent,
     /// The service's resolved address; `None` through a tunnel.
@@ -179,6 +180,12 @@ impl<'a> Client<'a> {
         let location =
             response.headers().get(header::LOCATION).filter(|_| response.status().is_redirection());
         Ok(location.and_then(|location| service.join(location.to_str().ok()?).ok()))
+    }
+
+    /// Returns a client for the same device, which waits up to `timeout` for each response. It suits requests for which a
+    /// person waits, and no recording.
+    pub(super) fn waiting(&self, timeout: Duration, deadline: Instant) -> Self {
+        Self { deadline, response_timeout: timeout, ..self.clone() }
     }
 
     pub(super) fn address(&self) -> Option<SocketAddr> {
