@@ -170,6 +170,7 @@ async fn run_until(
     let sites = downlink.sites.clone();
     let is_connected = Arc::new(move |site: &_| sites.state(site).is_some_and(|site| site.connected));
     let keepers = Keepers::start(context, &storage, &cases, is_connected);
+    keepers.answer_about_sites();
     let updates = Updates::start(context);
     let hub_keys = HubKeys::start(context);
     let downlink = Downlink {
@@ -211,6 +212,8 @@ async fn run_until(
         Quorum::start(context, ports, keepers.clone(), downlink.sites.clone(), node.gateways.clone())?;
     let standbys = quorum.clone();
     drills.set_module_protection(Box::new(move |site| standbys.module_protection(site)));
+    let watcher = quorum.clone();
+    drills.set_camera_states(Box::new(move || watcher.cameras().latest()));
 
     let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
     certificates.clone().watch(workers);

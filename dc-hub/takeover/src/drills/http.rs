@@ -92,7 +92,10 @@ async fn stop_drill(
     let message = format!("requested to stop drill {id} at {}", human::count(running.len(), "site"));
     let sites = match dry_run.is_set() {
         true => running.into_keys().map(|site| (site, "this is a dry run".to_owned())).collect(),
-        false => drills.stop(&running, &caller.acting_as(&by)).await,
+        false => drills
+            .stop(&running, &caller.acting_as(&by))
+            .await
+            .map_err(|why| ApiError::new(ErrorKind::NotDecided, why))?,
     };
     Ok(dry_run.outcome(StoppedDrill { id, sites }, message))
 }

@@ -39,20 +39,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use api::drills::{DrillTimeline, Report, Span, TakeoverDecision};
+use api::drills::{DrillTimeline, FrameComparison, Report, Span, TakeoverDecision};
 use api::status::StandbyModule;
 use archive::ArchiveReader;
 use cluster::NodeContext;
+use cluster::cameras::RecordingSnapshot;
 use cluster::relay::Relay;
 use control_log::ControlLog;
 use decide::control::{ControlCommand, ControlEvent, ControlState, Drill, DrillKind};
-use decide::{CameraId, NodeId, SiteId};
+use decide::{NodeId, SiteId};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
 
 pub use period::{DrillsOfPeriod, PastDrill};
-use report::ReportInput;
+use report::{DrilledCameras, ReportInput};
 pub use store::ReportStore;
 
 /// An entry of the control log that was applied while a drill was running.
@@ -83,6 +84,8 @@ const DIR: &str = "drills";
 
 /// Whether the modules of a site are protected, by camera.
 type ModuleProtection = dyn Fn(&SiteId) -> BTreeMap<String, Vec<StandbyModule>> + Send + Sync;
+/// Who records each camera now.
+type CameraStates = dyn Fn() -> Arc<RecordingSnapshot> + Send + Sync;
 
 /// Starts, follows and reports drills on one node.
 #[derive(Clone)]
@@ -100,13 +103,14 @@ struct Inner {
     /// Drills that have ended and are being measured.
     measured: Mutex<BTreeMap<SiteId, String>>,
     modules: OnceLock<Box<ModuleProtection>>,
+    camera_states: OnceLock<Box<CameraStates>>,
 }
 
 /// A running drill.
 struct ActiveDrill {
     drill: Drill,
     course: DrillTimeline,
-    cameras: Vec<CameraId>,
+    cameras: DrilledCameras,
 }
 
 impl DrillService {
@@ -122,6 +126,7 @@ impl DrillService {
             store: ReportStore::new(config.now().vault.dir.join(DIR)),
             measured: Mutex::default(),
             modules: OnceLock::new(),
+            camera_states: OnceLock::new(),
         };
         let drills = Self { inner: Arc::new(inner) };
         drills.answer_other_nodes();
@@ -142,6 +147,11 @@ impl DrillService {
     /// Reports name modules from now on. The source exists only after this service.
     pub fn set_module_protection(&self, source: Box<ModuleProtection>) {
         self.inner.modules.get_or_init(|| source);
+    }
+
+    /// Reports tell a dead camera from one outside its hours from now on. This source also exists only after this service.
+    pub fn set_camera_states(&self, source: Box<CameraStates>) {
+        self.inner.camera_states.get_or_init(|| source);
     }
 
     pub fn store(&self) -> &ReportStore {
@@ -182,7 +192,7 @@ impl DrillService {
             let known = running.entry(name.clone()).or_insert_with(|| {
                 let begins = |event: &ControlEvent| matches!(event, ControlEvent::DrillChanged { drill: Some(of), .. } if of.index == drill.index && !of.failure_over);
                 let begins = mark.events.iter().filter(about).any(begins);
-                let cameras = site.cameras.keys().cloned().collect();
+                let cameras = self.inner.cameras(name);
                 ActiveDrill { course: self.course(drill, begins.then_some(mark.at)), drill: drill.clone(), cameras }
             });
             let last_beat = mark.last_beats.get(name).copied();
@@ -315,9 +325,23 @@ impl DrillService {
 }
 
 impl Inner {
+    /// A site's cameras as they are now.
+    fn cameras(&self, site: &SiteId) -> DrilledCameras {
+        let state = self.log.state();
+        let snapshot = self.camera_states.get().map(|latest| latest());
+        let reported = || snapshot.iter().filter_map(|snapshot| snapshot.sites.get(site)).flatten();
+        let logged = state.site(site).into_iter().flat_map(|site| site.cameras.keys());
+        let off_hours = reported().filter(|(_, status)| status.recorded_by.is_not_scheduled());
+        DrilledCameras {
+            all: logged.chain(reported().map(|(camera, _)| camera)).cloned().collect(),
+            off_hours: off_hours.map(|(camera, _)| camera.clone()).collect(),
+        }
+    }
+
     /// Creates and stores the report.
     fn report(&self, site: &SiteId, running: ActiveDrill, within: Span) -> anyhow::Result<Report> {
-        let ActiveDrill { drill, course, cameras } = running;
+        let ActiveDrill { drill, course, mut cameras } = running;
+        cameras.off_hours.extend(self.cameras(site).off_hours);
         // After a restart the log may show a drill again that was already reported.
         if let Some(kept) = self.store.report(&drill.order.id, site).filter(|_| course.interrupted.is_some())
         {
@@ -337,11 +361,15 @@ impl Inner {
         for (stream, spans) in recorded.iter().filter(|_| drill.order.kind == DrillKind::Recorder) {
             let both = measure::extent(&spans.standby).and_then(|whole| measure::shared(whole, within));
             let Some(both) = both else { continue };
+            let by_number = measure::count(&self.archive, site, stream, spans)?;
             let frames = if measure::arrived(&self.archive, site, stream, both)?.contains(&false) {
                 counted.push(stream.to_string());
-                measure::count(&self.archive, site, stream, spans)?
+                by_number
             } else {
-                measure::compare(&self.archive, site, stream, within, earlier.get(stream).copied())?
+                let by_content =
+                    measure::compare(&self.archive, site, stream, within, earlier.get(stream).copied())?;
+                // A frame that looks like another one isn't missed by its checksum.
+                FrameComparison { lost: by_content.lost.max(by_number.lost), ..by_content }
             };
             compared.insert(stream.clone(), frames);
         }
@@ -364,7 +392,9 @@ impl Inner {
             ));
         }
         report.modules = self.modules.get().map(|of_site| of_site(site)).unwrap_or_default();
-        for camera in report.cameras.iter_mut().filter(|_| drill.order.shadow) {
+        for camera in
+            report.cameras.iter_mut().filter(|camera| drill.order.shadow && !camera.recorded.site.is_empty())
+        {
             let count = |gap| measure::site_frames(&self.archive, site, &camera.stream, gap);
             camera.frames_missing = camera.gap.map(count).transpose()?;
         }

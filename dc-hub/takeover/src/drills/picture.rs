@@ -121,8 +121,11 @@ fn head(report: &Report) -> String {
     head += &text((WIDTH - 11.0 - badge, 32.0), 14, "white", "bold", word);
     let begun = utc(report.course.begun_us, "%Y-%m-%d %H:%M:%S UTC");
     let line = format!(
-        "{begun} · {how} · for {} s · asked for by {} · {} · measured at {}",
-        report.length_s, report.by, report.id, report.node
+        "{begun} · {how} · for {:.0} s · asked for by {} · {} · measured at {}",
+        report.lasted().as_secs_f64(),
+        report.by,
+        report.id,
+        report.node
     );
     head += &text((20.0, 54.0), 12, FAINT, "", &line);
     let figures = [

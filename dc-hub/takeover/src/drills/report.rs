@@ -1,9 +1,12 @@
 //! The report of one site's drill: the measurements, and whether everything happened as expected. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use api::drills::{CameraReport, DrillTimeline, FrameComparison, RecordedSpans, Report, TakeoverDecision};
+use api::drills::{
+    CameraReport, DrillTimeline, FrameComparison, RecordedSpans, Report, Span, TakeoverDecision,
+};
+use api::status::human;
 use decide::CameraId;
 use decide::control::{Drill, DrillKind};
 use wire::{SiteId, StreamId, UnixMicros};
@@ -14,10 +17,21 @@ use super::measure::{SEGMENT_GAP_MAX, longest_gap, merge_spans, shared};
 /// The allowed time from the last heartbeat of a failed recorder until a standby has taken over
 /// (docs/design/quorum.md, goal 3).
 const TAKEOVER_MAX: Duration = Duration::from_secs(10);
+/// The longest gap that a takeover may leave: its own time, and the wait for a camera that can't be asked for a keyframe.
+const GAP_MAX: Duration = Duration::from_secs(20);
 /// Shorter network failures may go unnoticed.
 const DETECTION_MAX: Duration = Duration::from_secs(25);
 /// A drill that ended earlier by this much was ended early.
 const EARLY_END_MIN: Duration = Duration::from_secs(1);
+
+/// The cameras of a site during a drill.
+#[derive(Default)]
+pub(super) struct DrilledCameras {
+    /// Includes those that no standby may record.
+    pub all: BTreeSet<CameraId>,
+    /// Those that were outside their hours of recording when the drill began or was measured.
+    pub off_hours: BTreeSet<CameraId>,
+}
 
 /// The data for a report.
 pub(super) struct ReportInput<'a> {
@@ -26,8 +40,7 @@ pub(super) struct ReportInput<'a> {
     pub node: &'a str,
     pub drill: &'a Drill,
     pub course: DrillTimeline,
-    /// The site's cameras at that time.
-    pub cameras: Vec<CameraId>,
+    pub cameras: DrilledCameras,
     /// Who recorded each stream when.
     pub recorded: BTreeMap<StreamId, RecordedSpans>,
     pub compared: BTreeMap<StreamId, FrameComparison>,
@@ -40,11 +53,15 @@ pub(super) fn draw_up(facts: ReportInput<'_>) -> Report {
     let ReportInput { site, node, drill, course, cameras, recorded, compared, earlier } = facts;
     let order = &drill.order;
     let took_over = course.verdict == Some(TakeoverDecision::RecorderLost);
-    let cameras: Vec<CameraReport> = cameras
-        .iter()
-        .filter_map(|camera| stream_of(camera, &recorded))
-        .map(|stream| camera_report(stream, &course, order.shadow, &recorded, &compared))
-        .collect();
+    let off_hours = BTreeSet::from_iter(cameras.off_hours.iter().map(CameraId::local));
+    let tested = cameras.all.iter().filter_map(|camera| {
+        let of_dead =
+            || StreamId::new(camera.local(), "main").ok().filter(|_| !off_hours.contains(camera.local()));
+        stream_of(camera, &recorded).cloned().or_else(of_dead)
+    });
+    let cameras = Vec::from_iter(
+        tested.map(|stream| camera_report(&stream, &course, order.shadow, &recorded, &compared)),
+    );
     let between = |from: Option<UnixMicros>, to: Option<UnixMicros>| Some(ms(to?.since(from?)));
     let verdict_us = course.verdict_us.filter(|_| took_over);
     let mut report = Report {
@@ -69,25 +86,32 @@ pub(super) fn draw_up(facts: ReportInput<'_>) -> Report {
         modules: BTreeMap::new(),
         course,
     };
-    report.problems = find_problems(&report, order.kind);
+    report.problems = find_problems(&report, order.kind, &off_hours);
     report.ok = report.problems.is_empty();
+    if report.lasted() + EARLY_END_MIN < order.length && report.course.interrupted.is_none() {
+        let [lasted, requested] = [report.lasted(), order.length].map(human::duration);
+        // A drill that is stopped after the hub has reacted has shown what it was to show.
+        report.ok &= report.course.verdict.is_some();
+        match report.ok {
+            true => report.notes.push(format!("it was stopped after {lasted} of {requested}")),
+            false => report.problems.push(format!(
+                "it ended early, after {lasted} of {requested}: an operator stopped it, or no camera answered the standby"
+            )),
+        }
+    }
     report
 }
 
-fn find_problems(report: &Report, kind: DrillKind) -> Vec<String> {
+fn find_problems(report: &Report, kind: DrillKind, off_hours: &BTreeSet<&str>) -> Vec<String> {
     let mut problems = match kind {
-        DrillKind::Recorder => takeover_problems(report),
-        DrillKind::Wan | DrillKind::Site => interference_problems(report, kind),
+        DrillKind::Recorder => takeover_problems(report, off_hours),
+        DrillKind::Wan | DrillKind::Site => interference_problems(report, kind, off_hours),
     };
     if let Some(why) = &report.course.interrupted {
         problems.insert(0, format!("interrupted: {why}"));
     }
-    if let Some(over) = report.course.over_us.filter(|_| report.course.interrupted.is_none())
-        && over.since(report.course.begun_us) + EARLY_END_MIN < Duration::from_secs(report.length_s)
-    {
-        let why = "it ended early: an operator stopped it, or no camera answered the standby";
-        problems.push(why.to_owned());
-    }
+    let dead = report.cameras.iter().filter(|camera| !has_footage(camera));
+    problems.extend(dead.map(|camera| format!("camera {} was recorded by nobody", camera.stream.camera())));
     if report.cameras.is_empty() {
         problems.push("nothing was recorded of any camera".to_owned());
     }
@@ -100,7 +124,7 @@ fn find_problems(report: &Report, kind: DrillKind) -> Vec<String> {
 }
 
 /// Checks a drill in which the recorder failed.
-fn takeover_problems(report: &Report) -> Vec<String> {
+fn takeover_problems(report: &Report, off_hours: &BTreeSet<&str>) -> Vec<String> {
     let course = &report.course;
     let mut problems = Vec::new();
     if course.suspect_us.is_none() {
@@ -113,8 +137,11 @@ fn takeover_problems(report: &Report) -> Vec<String> {
     if let Some(took) = took.filter(|took| *took > TAKEOVER_MAX) {
         problems.push(format!("it took {:.1} s for a standby to take over", took.as_secs_f64()));
     }
-    for camera in &report.cameras {
+    for camera in report.cameras.iter().filter(|camera| has_footage(camera)) {
         let stream = &camera.stream;
+        if let Some(gap) = unexpected_gap(camera, course).filter(|_| !off_hours.contains(stream.camera())) {
+            problems.push(format!("{stream} has a gap of {:.1} s", gap.as_secs_f64()));
+        }
         if camera.first_frame_us.is_none() {
             problems.push(format!("{stream} was not recorded by the standby"));
         } else if camera.frames.compared == 0 {
@@ -133,6 +160,24 @@ fn takeover_problems(report: &Report) -> Vec<String> {
     problems
 }
 
+fn has_footage(camera: &CameraReport) -> bool {
+    camera.recorded != RecordedSpans::default()
+}
+
+/// A gap that the takeover doesn't explain: one that is too long for it, or one that nobody fills after the standby has begun.
+fn unexpected_gap(camera: &CameraReport, course: &DrillTimeline) -> Option<Duration> {
+    let later = || longest_unrecorded(camera, camera.first_frame_us.zip(course.over_us)?);
+    camera.gap_ms.map(Duration::from_millis).filter(|gap| *gap > GAP_MAX).or_else(later)
+}
+
+/// The longest time within `due` in which nobody recorded the camera. That includes a gap at either end.
+fn longest_unrecorded(camera: &CameraReport, due: Span) -> Option<Duration> {
+    let ends = vec![(due.0, due.0), (due.1, due.1)];
+    let spans = [camera.recorded.site.clone(), camera.recorded.standby.clone(), ends].concat();
+    let (from, to) = shared(longest_gap(spans, due)?, due)?;
+    Some(to.since(from)).filter(|gap| *gap > SEGMENT_GAP_MAX)
+}
+
 /// The time between the standby's first frame and the end of the failure that only the site has. A comparison of frames doesn't show
 /// a camera that the standby has given up.
 fn missed_by_standby(camera: &CameraReport, course: &DrillTimeline) -> Option<Duration> {
@@ -146,19 +191,21 @@ fn missed_by_standby(camera: &CameraReport, course: &DrillTimeline) -> Option<Du
 }
 
 /// Checks a drill in which the site couldn't be reached: no standby may take over.
-fn interference_problems(report: &Report, kind: DrillKind) -> Vec<String> {
+fn interference_problems(report: &Report, kind: DrillKind, off_hours: &BTreeSet<&str>) -> Vec<String> {
     let mut problems = Vec::new();
     if report.course.moves > 0 {
         problems.push("a standby took over, though no camera could be reached".to_owned());
     }
     let noticed = report.course.verdict.is_some();
-    if !noticed && Duration::from_secs(report.length_s) >= DETECTION_MAX {
+    if !noticed && report.lasted() + EARLY_END_MIN > DETECTION_MAX {
         problems.push("nobody noticed that the site was down".to_owned());
     }
     let recorded_on = kind == DrillKind::Wan || report.shadow;
-    for camera in report.cameras.iter().filter(|_| recorded_on) {
-        if let Some((from, to)) = camera.gap {
-            let gap = to.since(from).as_secs_f64();
+    for camera in report.cameras.iter().filter(|camera| recorded_on && has_footage(camera)) {
+        let due = (report.course.begun_us, report.course.begun_us + report.lasted());
+        let gap = camera.gap.map(|(from, to)| to.since(from)).or_else(|| longest_unrecorded(camera, due));
+        if let Some(gap) = gap.filter(|_| !off_hours.contains(camera.stream.camera())) {
+            let gap = gap.as_secs_f64();
             problems.push(format!("{}: its site did not record it for {gap:.1} s", camera.stream));
         }
     }
@@ -211,7 +258,14 @@ fn camera_report(
         gap_ms: first.map(|_| gap.map_or(0, |(from, to)| ms(to.since(from)))),
         gap,
         frames_missing: None,
-        frames: compared.get(stream).copied().unwrap_or_default(),
+        frames: compared.iter().filter(|(other, _)| other.camera() == stream.camera()).fold(
+            FrameComparison::default(),
+            |sum, (_, one)| FrameComparison {
+                compared: sum.compared + one.compared,
+                lost: sum.lost + one.lost,
+                altered: sum.altered + one.altered,
+            },
+        ),
         recorded,
     }
 }
@@ -253,7 +307,7 @@ pub(super) mod tests {
         }
     }
 
-    /// Of two cameras; the first is `till-1`.
+    /// Of two cameras, `door-1` and `till-1`, and of one that is outside its hours. The site records `door-1` throughout.
     fn drawn_up(
         (kind, shadow): (DrillKind, bool),
         course: DrillTimeline,
@@ -274,7 +328,10 @@ pub(super) mod tests {
             node: "hub-1",
             drill: &Drill { index: 9, order, begun: None, failure_over: true },
             course,
-            cameras: vec![camera("till-1"), camera("door-1")],
+            cameras: DrilledCameras {
+                all: ["till-1", "door-1", "yard"].map(camera).into(),
+                off_hours: [camera("yard")].into(),
+            },
             recorded: BTreeMap::from([(stream("till-1"), recorded), (stream("door-1"), other)]),
             compared: [stream("till-1"), stream("door-1")].map(|stream| (stream, compared)).into(),
             earlier: None,
@@ -309,8 +366,17 @@ pub(super) mod tests {
         };
         let report = drawn_up((DrillKind::Recorder, false), course(), recorded, FRAMES);
         assert!(report.ok, "{:?}", report.problems);
-        assert_eq!(report.cameras[0].gap_ms, Some(2_400));
-        assert_eq!(report.cameras[1].gap_ms, Some(0), "this one was recorded all the time");
+        assert_eq!(report.cameras[1].gap_ms, Some(2_400));
+        assert_eq!(report.cameras[0].gap_ms, Some(0), "this one was recorded all the time");
+    }
+
+    #[test]
+    fn a_drill_that_is_stopped_after_the_takeover_passes_and_says_how_long_it_lasted() {
+        let stopped = DrillTimeline { over_us: Some(at(23.0)), ..course() };
+        let report = drawn_up((DrillKind::Recorder, true), stopped, beside(), FRAMES);
+        assert!(report.ok, "{:?}", report.problems);
+        assert_eq!(report.lasted(), Duration::from_secs(23));
+        assert_eq!(report.notes, ["it was stopped after 23 s of 30 s"]);
     }
 
     #[test]
@@ -349,7 +415,13 @@ pub(super) mod tests {
             "missed 0 frames and altered 1",
         );
         problem(course(), beside(), FrameComparison::default(), "no frame could be compared");
-        problem(DrillTimeline { over_us: Some(at(9.0)), ..course() }, beside(), FRAMES, "ended early");
+        let too_short = DrillTimeline { over_us: Some(at(1.0)), verdict: None, ..course() };
+        problem(too_short, beside(), FRAMES, "ended early");
+        problem(course(), RecordedSpans::default(), FRAMES, "camera till-1 was recorded by nobody");
+        let late = RecordedSpans { standby: vec![(at(27.0), at(33.5))], ..beside() };
+        problem(course(), late, FRAMES, "till-1/main has a gap of 27.0 s");
+        let died = RecordedSpans { site: vec![(at(-60.0), at(12.0))], standby: vec![(at(2.7), at(12.0))] };
+        problem(course(), died, FRAMES, "till-1/main has a gap of 18.0 s");
         let interrupted = DrillTimeline { interrupted: Some("another leader".to_owned()), ..course() };
         problem(interrupted, beside(), FRAMES, "interrupted: another leader");
         let given_up = RecordedSpans { standby: vec![(at(2.7), at(12.0))], ..beside() };
@@ -378,7 +450,10 @@ pub(super) mod tests {
         assert!(missed.problems[0].contains("nobody noticed"), "{:?}", missed.problems);
         let torn =
             RecordedSpans { site: vec![(at(-60.0), at(5.0)), (at(9.0), at(40.0))], standby: Vec::new() };
-        let report = drawn_up(wan, dark, torn, FrameComparison::default());
+        let report = drawn_up(wan, dark.clone(), torn, FrameComparison::default());
         assert_eq!(report.problems, ["till-1/main: its site did not record it for 4.0 s"]);
+        let died = RecordedSpans { site: vec![(at(-60.0), at(5.0))], standby: Vec::new() };
+        let report = drawn_up(wan, dark, died, FrameComparison::default());
+        assert_eq!(report.problems, ["till-1/main: its site did not record it for 25.0 s"]);
     }
 }

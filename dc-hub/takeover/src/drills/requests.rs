@@ -51,7 +51,11 @@ impl DrillService {
     }
 
     /// Ends a drill early, where that is possible.
-    pub async fn stop(&self, running: &BTreeMap<SiteId, u64>, by: &str) -> BTreeMap<SiteId, String> {
+    pub async fn stop(
+        &self,
+        running: &BTreeMap<SiteId, u64>,
+        by: &str,
+    ) -> Result<BTreeMap<SiteId, String>, String> {
         let stop = |(site, drill): (&SiteId, &u64)| {
             let command = ControlCommand::EndSimulatedFailure {
                 site: site.clone(),
@@ -63,9 +67,9 @@ impl DrillService {
                 let message = match self.inner.log.propose(command).await {
                     Ok(CommittedProposal { outcome: Ok(_), .. }) => "stopped".to_owned(),
                     Ok(CommittedProposal { outcome: Err(refusal), .. }) => refusal.to_string(),
-                    Err(error) => error.to_string(),
+                    Err(error) => return Err(format!("the drill may still be running at {site}: {error}")),
                 };
-                (site, message)
+                Ok((site, message))
             }
         };
         join_all(running.iter().map(stop)).await.into_iter().collect()

@@ -45,7 +45,7 @@ impl DrillService {
                 if here && !waited.is_zero() && known.tries < ATTEMPTS_MAX && !self.under_way().contains(site)
                 {
                     known.tries += 1;
-                    self.report_late(&state, site, last).await;
+                    self.report_late(site, last).await;
                 } else if leads && waited >= REPORT_TIMEOUT && last.passed.is_none() {
                     self.give_up(site, last).await;
                 }
@@ -54,7 +54,7 @@ impl DrillService {
     }
 
     /// Reports a drill that this node missed.
-    async fn report_late(&self, state: &ControlState, site: &SiteId, last: &LastDrill) {
+    async fn report_late(&self, site: &SiteId, last: &LastDrill) {
         let Some(order) = last.order.clone() else { return };
         if let Some(report) = self.store().report(&order.id, site) {
             return self.record_result(site, last.index, report.ok).await;
@@ -63,7 +63,7 @@ impl DrillService {
         let drill = Drill { index: last.index, order, begun: None, failure_over: true };
         let mut course = self.course(&drill, None);
         course.begun_us = last.begun;
-        let cameras = state.site(site).into_iter().flat_map(|site| site.cameras.keys().cloned()).collect();
+        let cameras = self.inner.cameras(site);
         self.report_on(site.clone(), ActiveDrill { drill, course, cameras });
     }
 

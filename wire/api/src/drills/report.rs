@@ -1,6 +1,7 @@
 //! The report of a drill at one site. Hubs also store it in this form, so a new member needs a default.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -28,7 +29,7 @@ pub struct Report {
     /// Whether the failure was only simulated at the hub.
     pub shadow: bool,
     pub by: String,
-    /// The requested length.
+    /// The requested length. The failure lasted from `course.begun_us` to `course.over_us`.
     pub length_s: u64,
     /// Whether everything happened as expected.
     pub ok: bool,
@@ -55,6 +56,14 @@ pub struct Report {
     /// By camera, as known when the drill ended. They don't affect `ok`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub modules: BTreeMap<String, Vec<StandbyModule>>,
+}
+
+impl Report {
+    /// How long the failure lasted, which is less than requested if the drill was stopped.
+    pub fn lasted(&self) -> Duration {
+        let requested = Duration::from_secs(self.length_s);
+        self.course.over_us.map_or(requested, |over| over.since(self.course.begun_us).min(requested))
+    }
 }
 
 /// The results of one camera.

@@ -15,6 +15,10 @@
   let { report }: { report: Schemas['DrillDetails']['reports'][0] } = $props();
 
   const { site, kind, shadow, gap_ms } = $derived(report);
+  // A drill that was stopped has lasted less than was asked for.
+  const lastedUs = $derived(
+    Math.min(report.length_s * SECOND, (report.course.over_us ?? Infinity) - report.course.begun_us),
+  );
   const names = new Resource(() => listCameras(site));
   const modules = $derived(Object.entries(report.modules ?? {}));
   const scaleS = $derived(Math.ceil(((gap_ms ?? 0) * 1.2) / 1000) || 1);
@@ -47,7 +51,7 @@
   <p>
     <DrillResult passed={report.ok} />&ensp;{t.drills.when(
       formatInstant(report.course.begun_us, fleet.zone(site)),
-      formatLength(report.length_s * SECOND),
+      formatLength(lastedUs),
     )}
     {t.common.startedBy(report.by)}
     {shadow ? t.drills.wasSimulated : t.drills.wasReal}
