@@ -55,11 +55,11 @@ fn await_sales(daemon: &Daemon, texts: &[&str]) -> anyhow::Result<()> {
     let (mut expected, mut found) = (texts.to_vec(), Value::Null);
     expected.sort_unstable();
     let waited = wait_until("it finds each sale once", PATIENCE, || {
-        found = daemon.holdfast("events --site shop-1 --kind Sale")?;
+        found = daemon.holdfast_of(None, "events --site shop-1 --kind Sale")?.json;
         let events = found["events"].as_array().context("no events")?;
         let mut texts: Vec<_> = events.iter().filter_map(|event| event["text"].as_str()).collect();
         texts.sort_unstable();
-        Ok(texts == expected)
+        Ok(texts == expected && found["ok"] == true)
     });
     waited.map(drop).with_context(|| format!("{} has {found}", daemon.name))
 }
@@ -175,6 +175,9 @@ fn a_sale_is_one_event_wherever_and_however_often_it_is_posted() {
             listed["events"][0]["origin"].is_string() && listed["typed_events"][3]["kind"] == "sale",
             "{listed:#}"
         );
+
+        let late = r#"{"kind": "alarm", "text": "posted-late", "start": "-30m"}"#;
+        followed(hub, "posted-late", || at_site.curl(EVENTS, &["-d", late]).map(drop))?;
 
         import_journal(at_site, scene.file("journal.csv").as_path(), &file)?;
 

@@ -20,8 +20,11 @@ mod routing;
 pub(crate) mod stills;
 mod tiles;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
+use api::status::Interruption;
 use archive::ArchiveReader;
 use archive::unfinished::UnfinishedSegments;
 use axum::extract::Request;
@@ -41,13 +44,15 @@ use serve::{OtherNodes, RelayedApi};
 use timeline::others::OtherArchives;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
-use wire::SiteId;
 use wire::shares::{Places, SharedLimit};
+use wire::{SiteId, UnixMicros};
 
 use crate::overview::HubView;
 
 /// Anybody can make a node ask the others about a link: so many at once.
 const LINK_LOOKUPS: SharedLimit = SharedLimit::new("searches for links", 32);
+/// A site's connection ends at most this long after its line has stopped carrying anything.
+const ABSENCE_NOTICED_WITHIN: Duration = Duration::from_secs(60);
 
 pub(crate) struct HubNodes {
     relay: Relay,
@@ -127,6 +132,28 @@ impl OtherNodes for HubNodes {
 
     fn event_archives(&self, site: &SiteId) -> OtherArchives {
         self.event_archives_of(site)
+    }
+
+    fn absent_sites(&self) -> BTreeMap<SiteId, UnixMicros> {
+        let state = self.log.state();
+        let links = self.hub.links();
+        let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none() && !site.revoked);
+        let absence = |site: &SiteId| {
+            let link = links.get(site);
+            // A keeper that doesn't tell of the connection is named by the search itself, if it doesn't answer that either.
+            if link.is_some_and(|link| link.connected || link.interruption == Some(Interruption::NotKnown)) {
+                return None;
+            }
+            let left =
+                link.filter(|link| link.since_us.0 > 0).map(|link| link.since_us - ABSENCE_NOTICED_WITHIN);
+            let last_entries = self.archive.map_site_ledgers(site, |_, record| {
+                record.is_recorded_by_site().then_some(UnixMicros(record.last_us))
+            });
+            let since = last_entries.into_iter().chain(left).max().unwrap_or(UnixMicros::MIN);
+            // The site's clock may have been ahead.
+            Some((site.clone(), since.min(wire::clock::wall() - ABSENCE_NOTICED_WITHIN)))
+        };
+        in_service.filter_map(|(site, _)| absence(site)).collect()
     }
 
     fn unread_store(&self, site: &SiteId) -> Option<String> {

@@ -1,8 +1,11 @@
 //! `holdfast events --follow`.
+//!
+//! A daemon finds events by their time, and not by their arrival. So the last minutes are searched every second, and a sweep reads
+//! the earlier time again and again, a page at a time. It finds what a site sends after an outage, and what a device posts late.
 
 use std::collections::BTreeMap;
 use std::io;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use api::events::{EventId, TypedEvent};
 use wire::UnixMicros;
@@ -14,8 +17,12 @@ use crate::commands::table::Table;
 use crate::commands::time::Clock;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// An event that reaches the daemon later than this after its end isn't noticed.
-const LATE_MAX: Duration = Duration::from_secs(300);
+/// The time that is searched every second.
+const RECENT: Duration = Duration::from_secs(300);
+/// The sweep goes back this far at most. A device can't post an older event.
+const SWEPT: Duration = Duration::from_secs(31 * 24 * 3600);
+/// After each page, the sweep rests this many times as long as the page took.
+const PAUSE_FACTOR: u32 = 10;
 const EVENTS_MAX: usize = 10_000;
 
 /// The events that a search can still find, and that need no further line unless they end.
@@ -28,48 +35,99 @@ struct ShownEvent {
 }
 
 impl Shown {
-    /// Those that are new or have ended.
-    fn news<'a>(&mut self, found: &'a Found) -> Vec<&'a Verbatim<TypedEvent>> {
-        self.0.retain(|_, shown| shown.ongoing || shown.end + LATE_MAX >= found.range.from_us);
-        let is_news = |event: &&Verbatim<TypedEvent>| {
-            let key = (event.site.clone(), event.camera.clone(), event.id);
-            let before = self.0.insert(key, ShownEvent { end: event.end_us, ongoing: event.ongoing });
-            before.is_none_or(|before| before.ongoing && !event.ongoing)
-        };
-        found.events.iter().filter(is_news).collect()
+    /// Notes an event, and returns whether it is new or has ended.
+    fn note(&mut self, event: &TypedEvent) -> bool {
+        let key = (event.site.clone(), event.camera.clone(), event.id);
+        let before = self.0.insert(key, ShownEvent { end: event.end_us, ongoing: event.ongoing });
+        before.is_none_or(|before| before.ongoing && !event.ongoing)
+    }
+
+    fn has(&self, event: &TypedEvent) -> bool {
+        self.0.contains_key(&(event.site.clone(), event.camera.clone(), event.id))
+    }
+}
+
+/// Finds the events that haven't been printed.
+struct Follower<'a> {
+    daemon: &'a Client,
+    search: &'a Search,
+    shown: Shown,
+    /// The start of the followed time.
+    from: UnixMicros,
+    /// The daemon's time at the last search.
+    until: UnixMicros,
+    /// Where the sweep goes on; `None` at its start.
+    sweep_after: Option<String>,
+    sweep_due: Instant,
+    /// `--limit` has left out the events that began until then. They count as shown, until the first sweep has noted them all.
+    left_out_until: Option<UnixMicros>,
+}
+
+impl Follower<'_> {
+    fn news(&mut self, mut events: Vec<Verbatim<TypedEvent>>) -> Vec<Verbatim<TypedEvent>> {
+        events.retain(|event| {
+            let is_left_out =
+                self.left_out_until.is_some_and(|until| event.start_us <= until) && !self.shown.has(event);
+            self.shown.note(event) && !is_left_out
+        });
+        events.sort_by_key(|event| (event.start_us, event.id));
+        events
+    }
+
+    /// Adds the news of the last minutes to `news`, and those of the sweep's next page. Returns why there may be more.
+    fn look(&mut self, news: &mut Vec<Verbatim<TypedEvent>>) -> anyhow::Result<Option<String>> {
+        let recent = Extent { from: self.from.max(self.until - RECENT), to: None, limit: EVENTS_MAX };
+        let found = self.search.run(self.daemon, recent)?;
+        let trouble = incomplete(&found);
+        self.until = found.range.to_us;
+        news.extend(self.news(found.events));
+        if wire::clock::now() >= self.sweep_due {
+            news.extend(self.sweep()?);
+        }
+        Ok(trouble)
+    }
+
+    fn sweep(&mut self) -> anyhow::Result<Vec<Verbatim<TypedEvent>>> {
+        let began = wire::clock::now();
+        let from = self.from.max(self.until - SWEPT);
+        let extent = Extent { from, to: Some(self.until), limit: EVENTS_MAX };
+        let (page, events) = self.search.page(self.daemon, extent, self.sweep_after.as_deref())?;
+        self.sweep_due = wire::clock::now() + began.elapsed() * PAUSE_FACTOR;
+        self.sweep_after = page.next;
+        let news = self.news(events);
+        if self.sweep_after.is_none() {
+            self.left_out_until = None;
+            self.shown.0.retain(|_, shown| shown.ongoing || shown.end + RECENT >= from);
+        }
+        Ok(news)
     }
 }
 
 /// Goes on after `first` until nobody reads the output.
-pub(super) fn run(daemon: &Client, search: &Search, first: &Found, json: bool) -> anyhow::Result<bool> {
-    let (mut shown, mut until, mut trouble) = (Shown::default(), first.range.to_us, None);
-    // What --limit has left out doesn't come later.
-    let earliest =
-        first.events.first().filter(|_| first.more).map_or(UnixMicros::MIN, |event| event.start_us);
-    let mut news = lines(&shown.news(first), json)?;
-    report(&mut trouble, incomplete(first));
+pub(super) fn run(daemon: &Client, search: &Search, first: Found, json: bool) -> anyhow::Result<bool> {
+    let mut trouble = None;
+    report(&mut trouble, incomplete(&first));
+    let mut follower = Follower {
+        daemon,
+        search,
+        shown: Shown::default(),
+        from: first.range.from_us,
+        until: first.range.to_us,
+        sweep_after: None,
+        sweep_due: wire::clock::now(),
+        left_out_until: None,
+    };
+    let mut news = follower.news(first.events);
+    follower.left_out_until = news.first().filter(|_| first.more).map(|event| event.start_us);
     loop {
-        match crate::terminal::write(&news) {
+        match crate::terminal::write(&lines(&news, json)?) {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(true),
             written => written?,
         }
         news.clear();
         std::thread::sleep(INTERVAL);
-        let extent = Extent { from: first.range.from_us.max(until - LATE_MAX), to: None, limit: EVENTS_MAX };
-        match search.run(daemon, extent) {
-            Ok(mut found) => {
-                found
-                    .events
-                    .retain(|event| event.start_us > earliest || shown.0.keys().any(|key| key.2 == event.id));
-                news = lines(&shown.news(&found), json)?;
-                let skipped = found
-                    .more
-                    .then(|| format!("more than {EVENTS_MAX} events have come, and some are left out"));
-                report(&mut trouble, incomplete(&found).or(skipped));
-                until = found.range.to_us;
-            }
-            Err(error) => report(&mut trouble, Some(format!("{error:#} Trying again."))),
-        }
+        let looked = follower.look(&mut news);
+        report(&mut trouble, looked.unwrap_or_else(|error| Some(format!("{error:#} Trying again."))));
     }
 }
 
@@ -85,7 +143,7 @@ fn report(reported: &mut Option<String>, trouble: Option<String>) {
     }
 }
 
-fn lines(events: &[&Verbatim<TypedEvent>], json: bool) -> anyhow::Result<String> {
+fn lines(events: &[Verbatim<TypedEvent>], json: bool) -> anyhow::Result<String> {
     if json {
         return events.iter().map(|event| Ok(serde_json::to_string(event)? + "\n")).collect();
     }
@@ -105,12 +163,8 @@ mod tests {
     fn an_event_is_shown_when_it_begins_and_when_it_ends() {
         let mut shown = Shown::default();
         let mut news = |events: &[(u8, bool)]| {
-            let events = events.iter().map(|&(id, ongoing)| event(id, ongoing, &json!({}))).collect();
-            shown
-                .news(&Found { events, ..Found::default() })
-                .iter()
-                .map(|event| event.id.0)
-                .collect::<Vec<_>>()
+            let events = events.iter().map(|&(id, ongoing)| event(id, ongoing, &json!({})));
+            Vec::from_iter(events.filter(|event| shown.note(event)).map(|event| event.id.0))
         };
         assert_eq!(news(&[(1, false), (2, true)]), [1, 2]);
         assert_eq!(news(&[(1, false), (2, true), (3, false)]), [3]);

@@ -20,6 +20,9 @@ use super::{colours, print, print_result};
 use crate::client::{Client, Verbatim, clean};
 use search::{Extent, Found, Search};
 
+/// How many events are shown without `--limit`.
+const LIMIT_DEFAULT: u32 = 1000;
+
 /// Arguments of `holdfast events`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = FORMS)]
@@ -65,9 +68,9 @@ pub struct Args {
     /// Only events whose field meets this; repeat for more: 'total>50', cashier=7
     #[arg(long = "where", value_name = "CONDITION")]
     conditions: Vec<Condition>,
-    /// Show at most this many events, the newest
-    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    limit: u32,
+    /// Show only this many events, the newest. Without it, the command shows 1000, and fails if there are more
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    limit: Option<u32>,
     /// Go on printing events as they begin and end; with --json, one object a line
     #[arg(long, short, conflicts_with = "to")]
     follow: bool,
@@ -96,7 +99,7 @@ struct Listing<'a> {
     range: (UnixMicros, UnixMicros),
 }
 
-/// `holdfast events`.
+/// `holdfast events`. Returns whether it has shown all that was asked for.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     if let Some((file, camera)) = args.journal.import.as_ref().zip(args.camera.as_ref()) {
         return args.import(file, camera);
@@ -183,33 +186,42 @@ impl Listing<'_> {
         let (from, to) = self.range;
         // A daemon whose clock is ahead has events after our present.
         let to = (!self.args.follow && to != self.clock.now).then_some(to);
-        search.run(&self.daemon, Extent { from, to, limit: self.args.limit as usize })
+        search
+            .run(&self.daemon, Extent { from, to, limit: self.args.limit.unwrap_or(LIMIT_DEFAULT) as usize })
     }
 
-    fn print(&self, stream: Option<&SelectedStream>, text: &str) -> anyhow::Result<bool> {
+    /// Whether nothing is missing but what `--limit` was given to leave out.
+    fn is_complete(&self, more: bool, elsewhere: Option<&String>) -> bool {
+        elsewhere.is_none() && (!more || self.args.limit.is_some())
+    }
+
+    fn print(&self, stream: Option<&SelectedStream>, text: &str) -> anyhow::Result<()> {
         let subject = stream.map_or_else(String::new, |stream| format!("{stream}   "));
         print(&format!("{subject}{}\n\n{text}", self.clock.heading(self.range.0, self.range.1)))
-            .map(|()| true)
     }
 
     fn search(&self, stream: Option<&SelectedStream>) -> anyhow::Result<bool> {
         let search = self.args.search(stream)?;
         let found = self.find(&search)?;
+        let ok = self.is_complete(found.more, found.elsewhere.as_ref());
         match (self.args.follow, self.args.json, stream) {
-            (true, json, _) => follow::run(&self.daemon, &search, &found, json),
-            (false, true, _) if search.visits => print_result(true, &found.as_visits()?).map(|()| true),
-            (false, true, Some(stream)) => stream.print_result(true, &found).map(|()| true),
-            (false, true, None) => print_result(true, &found).map(|()| true),
-            (false, false, _) => self.print(stream, &found.describe(&self.clock, colours())),
+            (true, json, _) => return follow::run(&self.daemon, &search, found, json),
+            (false, true, _) if search.visits => print_result(ok, &found.as_visits()?)?,
+            (false, true, Some(stream)) => stream.print_result(ok, &found)?,
+            (false, true, None) => print_result(ok, &found)?,
+            (false, false, _) => self.print(stream, &found.describe(&self.clock, colours()))?,
         }
+        Ok(ok)
     }
 
     fn entries(&self, stream: &SelectedStream, kind: &str) -> anyhow::Result<bool> {
         let events = entries::fetch(&self.daemon, stream, self.range, kind)?;
+        let ok = self.is_complete(events.more, events.elsewhere.as_ref());
         match self.args.json {
-            true => stream.print_result(true, &events).map(|()| true),
-            false => self.print(Some(stream), &self.describe(&events)),
+            true => stream.print_result(ok, &events)?,
+            false => self.print(Some(stream), &self.describe(&events))?,
         }
+        Ok(ok)
     }
 
     fn describe(&self, events: &Events) -> String {
@@ -219,9 +231,11 @@ impl Listing<'_> {
     fn everything_of(&self, stream: &SelectedStream) -> anyhow::Result<bool> {
         let all = entries::fetch(&self.daemon, stream, self.range, "")?;
         let found = self.find(&self.args.search(Some(stream))?)?;
+        let ok =
+            self.is_complete(found.more || all.more, found.elsewhere.as_ref().or(all.elsewhere.as_ref()));
         if self.args.json {
             let typed_events = &found.events;
-            return stream.print_result(true, &OfCamera { entries: &all, typed_events }).map(|()| true);
+            return stream.print_result(ok, &OfCamera { entries: &all, typed_events }).map(|()| ok);
         }
         let (mut text, mut notes) = (found.describe(&self.clock, colours()), all.typed.clone());
         notes.events.retain(|event| event.kind != ENTRY_KIND && event.kind != entries::METADATA);
@@ -243,6 +257,6 @@ impl Listing<'_> {
         if let Some(place) = all.elsewhere.as_ref().filter(|_| found.elsewhere.is_none()) {
             text += &format!("\nNOT complete: there may be more {}\n", clean(place));
         }
-        self.print(Some(stream), &text)
+        self.print(Some(stream), &text).map(|()| ok)
     }
 }

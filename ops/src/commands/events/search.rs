@@ -53,15 +53,17 @@ struct SentEvents {
 
 impl Search {
     pub(super) fn run(&self, daemon: &Client, mut extent: Extent) -> anyhow::Result<Found> {
-        let (mut found, mut elsewhere, mut after) = (Found::default(), Vec::new(), None);
+        let mut found = Found::default();
+        let mut elsewhere = Vec::new();
+        let mut after = None;
         loop {
-            let limit = PAGE_MAX.min(extent.limit - found.events.len());
-            let page =
-                daemon.fetch::<EventPage>(&self.path(Extent { limit, ..extent }, after.as_deref()))?.value;
-            found.events.extend(SentEvents::deserialize(serde_json::to_value(&page)?)?.events);
-            let page = page.typed;
+            let limit = extent.limit - found.events.len();
+            let (page, events) = self.page(daemon, Extent { limit, ..extent }, after.as_deref())?;
+            found.events.extend(events);
             elsewhere.extend(page.elsewhere);
-            (extent.to, found.range, after) = (Some(page.range.to_us), page.range, page.next);
+            extent.to = Some(page.range.to_us);
+            found.range = page.range;
+            after = page.next;
             if after.is_none() || found.events.len() >= extent.limit {
                 break;
             }
@@ -71,6 +73,19 @@ impl Search {
         elsewhere.dedup();
         let elsewhere = (!elsewhere.is_empty()).then(|| elsewhere.join("; "));
         Ok(Found { more: after.is_some(), elsewhere, ..found })
+    }
+
+    /// Returns one page, and its events as the daemon has sent them, the newest first.
+    pub(super) fn page(
+        &self,
+        daemon: &Client,
+        extent: Extent,
+        after: Option<&str>,
+    ) -> anyhow::Result<(EventPage, Vec<Verbatim<TypedEvent>>)> {
+        let extent = Extent { limit: extent.limit.min(PAGE_MAX), ..extent };
+        let page = daemon.fetch::<EventPage>(&self.path(extent, after))?.value;
+        let events = SentEvents::deserialize(serde_json::to_value(&page)?)?.events;
+        Ok((page.typed, events))
     }
 
     fn path(&self, extent: Extent, after: Option<&str>) -> String {

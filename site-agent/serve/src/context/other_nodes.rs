@@ -1,5 +1,6 @@
 //! What the API needs of a hub's other nodes. A site has none.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use playback::live::tile::{Subscription, TileMessage};
 use timeline::others::OtherArchives;
 use tokio::sync::mpsc;
 use tokio::time::{Interval, MissedTickBehavior};
-use wire::SiteId;
+use wire::{SiteId, UnixMicros};
 
 /// How soon live video follows its site to another node, and tries again after a failure.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -24,6 +25,9 @@ pub trait OtherNodes: Send + Sync {
 
     /// Those that may have events of a site.
     fn event_archives(&self, site: &SiteId) -> OtherArchives;
+
+    /// The sites in service that are connected to no node, each with the time from which it may have events that the hub lacks.
+    fn absent_sites(&self) -> BTreeMap<SiteId, UnixMicros>;
 
     /// Where the site may have cameras of which no node has told: "on the object store, which hub-1 hasn't read yet".
     fn unread_store(&self, site: &SiteId) -> Option<String>;

@@ -20,6 +20,7 @@ use crate::context::app::{App, blocking};
 use crate::context::params::{Range, StreamQuery, resolve_stream};
 use crate::guard::sight;
 use crate::http::error::ApiError;
+use crate::timeline::typed_events::{AT_ABSENT_SITE, absent_sites};
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 /// Limits the response. Clients continue with the time of the last event as `from`.
@@ -53,6 +54,7 @@ pub(crate) async fn list_events(
     let range = sight::of_part(&caller, (&site, &camera), range)?.parts_of(range).next().unwrap_or(range);
     blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
+        let at_site = absent_sites(shared, range).contains(&site).then(|| AT_ABSENT_SITE.to_owned());
         let query = EventQuery { stream, range, kind, limit: EVENTS_MAX + 1 };
         let found = shared.event_archives(&site).events(&shared.served.archive, &site, &query)?;
         let more = found.events.len() > EVENTS_MAX;
@@ -61,7 +63,7 @@ pub(crate) async fn list_events(
             range: Period::new(range.start, range.end),
             events,
             more,
-            elsewhere: found.elsewhere,
+            elsewhere: found.elsewhere.or(at_site),
         }))
     })
     .await

@@ -32,6 +32,8 @@ const STEPS_DEFAULT: u32 = 1000;
 const STEPS_MAX: u32 = 4000;
 /// Amounts are read second by second.
 const AMOUNTS_RANGE_MAX: Duration = Duration::from_secs(48 * 3600);
+/// Where the events of one of the [`absent_sites`] are.
+pub(super) const AT_ABSENT_SITE: &str = "at the site, which is not connected";
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -123,7 +125,12 @@ pub(crate) async fn search_events(
     }
     blocking(&shared, move |shared| {
         let sites = select(shared, &named, &search.cameras, |site| caller.may(Right::View, site))?;
-        let found = events_in_sight::search(shared, &caller, &sites, &search)?;
+        // Before the search, since a site that connects meanwhile may not have sent its events yet.
+        let absent = absent_sites(shared, search.range());
+        let mut found = events_in_sight::search(shared, &caller, &sites, &search)?;
+        for site in absent.into_iter().filter(|site| sites.contains_key(site)) {
+            found.elsewhere.entry(site).or_insert_with(|| AT_ABSENT_SITE.to_owned());
+        }
         Ok(Json(EventPage {
             range: Period::new(search.from, search.to),
             events: found.events,
@@ -175,6 +182,12 @@ pub(crate) async fn get_event_marks(
         Ok(Json(EventMarks { range, cameras, elsewhere: found.elsewhere }))
     })
     .await
+}
+
+/// The sites that may have events of this range which they haven't been able to send.
+pub(super) fn absent_sites(shared: &ApiState, range: TimeRange) -> Vec<SiteId> {
+    let absent = shared.other_nodes.iter().flat_map(|nodes| nodes.absent_sites());
+    absent.filter(|(_, since)| *since < range.end).map(|(site, _)| site).collect()
 }
 
 impl EventFilter {
