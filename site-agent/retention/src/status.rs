@@ -142,6 +142,7 @@ impl RetentionStatus {
         shown.freed_bytes += bytes;
         if cause == GapCause::LostBeforeReplication {
             shown.lost_segments += segments as u64;
+            shown.last_loss_us = Some(wire::clock::wall());
         }
     }
 

@@ -47,6 +47,8 @@ pub struct Forecaster {
     pub origin: OriginId,
     /// Receives the outlook, for heartbeats and the status.
     pub uplink: Arc<UplinkStatus>,
+    /// Tells whether footage is being lost already.
+    pub retention: Arc<retention::RetentionStatus>,
 }
 
 /// The last forecast.
@@ -83,7 +85,9 @@ impl Forecaster {
                     let (stored, withheld) = self.stored_and_withheld_bytes(&rules.policies);
                     self.uplink.set_forecast(ForecastSummary {
                         storage: plan.storage,
-                        first_loss: plan.first_loss(),
+                        first_loss: plan
+                            .first_loss()
+                            .map(|at| self.retention.snapshot().start_of_loss(at, wire::clock::wall())),
                         backlog_bytes: plan.bytes,
                         live_backlog_bytes: live_backlog_bytes(&plan, &rules.policies, wire::clock::wall()),
                         only_here_bytes: plan.bytes + withheld,
@@ -289,7 +293,15 @@ mod tests {
             zone: jiff::tz::TimeZone::UTC,
         }));
         let (site, origin) = (SiteId::new("shop-1").unwrap(), "1".repeat(32).parse().unwrap());
-        let forecaster = Forecaster { view, site, replication, archive, origin, uplink: uplink.clone() };
+        let forecaster = Forecaster {
+            view,
+            site,
+            replication,
+            archive,
+            origin,
+            uplink: uplink.clone(),
+            retention: Arc::default(),
+        };
         uplink.set_down("cut");
         tokio::spawn(async move { forecaster.run(&ForecastCache::default(), &Worker::default()).await });
 

@@ -471,6 +471,27 @@ fn hub_and_site_both_warn_of_an_expected_loss() {
 }
 
 #[test]
+fn hub_and_site_both_say_that_a_thin_line_is_losing_footage() {
+    let load = json!({ "measured_bps": 250_000, "wanted_bps": 1_000_000, "cameras": 1 });
+    let line = json!({ "needs_attention": true, "load": load });
+    let deleted = NOW - Duration::from_secs(20);
+    let mut hub = hub();
+    hub["lines"] = json!({ "shop-1": line });
+    hub["sites"]["shop-1"]["outlook"]["first_loss_us"] = json!(deleted);
+    let mut site = site();
+    site["line"] = line;
+    site["archive"]["retention"]["last_loss_us"] = json!(deleted);
+    let next = NOW + Duration::from_secs(40);
+    site["forecast"] = json!([{ "stream": "till-1/main", "from": 0, "to": 1, "segments": 1, "bytes": 5, "at": next, "why": "room" }]);
+    for (text, _) in [describe(&hub), describe(&site)] {
+        assert!(
+            text.contains("too thin for its cameras, and footage of site shop-1 is being LOST"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn detectors_are_listed_with_what_they_say() {
     let detector = json!({ "source": "module:motion", "state": "failing", "detail": "it \u{1b}[2Jhangs", "tamper": "covered" });
     let (mut site, mut hub) = (site(), hub());

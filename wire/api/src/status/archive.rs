@@ -129,6 +129,10 @@ pub struct Retention {
     pub freed_bytes: u64,
     /// Deleted before the hub had acknowledged them.
     pub lost_segments: u64,
+    /// When the latest of those was deleted.
+    #[serde(default)]
+    #[schema(value_type = Option<i64>)]
+    pub last_loss_us: Option<UnixMicros>,
     /// Space is low, and nothing may be deleted.
     pub stuck: bool,
     pub suspended: bool,
@@ -152,6 +156,16 @@ pub struct Retention {
     #[schema(required = false)]
     pub unreached: Vec<UnreachedRetention>,
     pub detail: String,
+}
+
+impl Retention {
+    /// A full disk deletes in batches, so a loss counts as going on for this long after the latest one.
+    const LOSS_GOES_ON_FOR: std::time::Duration = std::time::Duration::from_secs(3600);
+
+    /// Returns when a loss that is forecast for `expected` begins. That is in the past if footage is being lost already.
+    pub fn start_of_loss(&self, expected: UnixMicros, now: UnixMicros) -> UnixMicros {
+        self.last_loss_us.filter(|at| now.since(*at) < Self::LOSS_GOES_ON_FOR).unwrap_or(expected)
+    }
 }
 
 /// A limit on the age that footage doesn't reach for lack of room, by the rates at which it has been recorded.

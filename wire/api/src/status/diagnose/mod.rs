@@ -27,7 +27,6 @@ use wire::time::ClockOffset;
 
 use super::Status;
 use super::agent::AgentStatus;
-use super::backlog::PredictedFootageLoss;
 use super::card::CardState;
 use super::hub::{HubStatus, Interruption, SiteLink};
 use super::human;
@@ -148,7 +147,7 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
         let what = format!("recording {ledger} doesn't match the hub's copy");
         problems.push(Problem::new(Kind::Quarantined, ledger, what, ""));
     }
-    problems.extend(expected_loss(&agent.site, agent.forecast.as_deref().unwrap_or_default(), now));
+    problems.extend(expected_loss(agent, now));
     if let Some(line) = &agent.line {
         line.diagnose(&agent.site, &mut problems);
     }
@@ -337,7 +336,7 @@ fn link_problems(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
         let what = format!("site {name} is connected, but has sent no heartbeat for {silent}");
         problems.push(Problem::about(Kind::NoHeartbeat, name, what, "").since(last_heard));
     }
-    problems.extend(site.outlook.first_loss_us.map(|at| loss_problem(name, "footage", at.since(now))));
+    problems.extend(site.outlook.first_loss_us.map(|at| loss_problem(name, "footage", at, now)));
     for stream in &site.cameras {
         problems.extend(stream_problems(&format!("{name}/{}", stream.stream), &stream.findings));
     }
@@ -372,18 +371,27 @@ fn store_overdue(agent: &AgentStatus, now: UnixMicros) -> Option<Problem> {
 }
 
 /// Sums up a site's forecast of lost footage in one problem. Returns `None` if no loss is predicted.
-fn expected_loss(site: &str, losses: &[PredictedFootageLoss], now: UnixMicros) -> Option<Problem> {
+fn expected_loss(agent: &AgentStatus, now: UnixMicros) -> Option<Problem> {
+    let losses = agent.forecast.as_deref()?;
     let first = losses.iter().map(|loss| loss.at).min()?;
     let bytes = losses.iter().map(|loss| loss.period.bytes).sum();
-    Some(loss_problem(site, &human::bytes(bytes), first.since(now)))
+    Some(loss_problem(
+        &agent.site,
+        &human::bytes(bytes),
+        agent.archive.retention.start_of_loss(first, now),
+        now,
+    ))
 }
 
-/// Returns the problem that a site will delete `amount` before sending it to the hub. `after` is the time until that begins.
-fn loss_problem(site: &str, amount: &str, after: Duration) -> Problem {
-    let after = human::duration(after);
-    let what =
-        format!("{amount} of site {site} will be deleted before it is sent to the hub, beginning in {after}");
-    Problem::about(Kind::WillBeLost, site, what, "`holdfast reconcile` at the site lists it")
+/// Returns the problem that a site deletes `amount` before sending it to the hub, from the time `start` on.
+fn loss_problem(site: &str, amount: &str, start: UnixMicros, now: UnixMicros) -> Problem {
+    let what = if start <= now {
+        format!("footage of site {site} is being LOST: it is deleted before it is sent to the hub")
+    } else {
+        let after = human::duration(start.since(now));
+        format!("{amount} of site {site} will be deleted before it is sent to the hub, beginning in {after}")
+    };
+    Problem::about(Kind::WillBeLost, site, what, "`holdfast reconcile --dry-run` at the site lists it")
 }
 
 /// Returns a problem if a site's clock is so far from the hub's that somebody should set it.

@@ -100,17 +100,17 @@ impl SiteLine {
         if !self.needs_attention {
             return;
         }
-        let what = match self.accepted {
+        let mut what = match self.accepted {
             None => format!("the line of site {site} is too thin for its cameras"),
             Some(_) => {
                 format!("the line of site {site} falls further short of its cameras than was accepted")
             }
         };
+        what.extend(loss.iter().map(|loss| format!(", and {}", loss.summary)));
         let mut problem = Problem::about(ProblemKind::LineTooThin, site, what, &self.description);
         problem.advice = problem.advice.replace("SITE", site);
-        if let Some(loss) = loss {
+        if loss.is_some() {
             problem.severity = Severity::Critical;
-            problem.message += &format!("; {}", loss.summary);
         }
         problems.push(problem);
     }
