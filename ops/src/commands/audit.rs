@@ -104,7 +104,10 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     for RecordId { log, number } in &found.broken {
         text += &format!("! record {number} of {log} was changed, or the one before it was removed\n");
     }
-    args.common.show(found.broken.is_empty(), &found, &text)
+    // A site is asked for its own log, unless the question is who has seen something.
+    let is_about_viewers = camera.is_some() || args.footage.is_some();
+    let is_complete = found.missing.iter().all(|missing| missing.machine == "the hub" && !is_about_viewers);
+    args.common.show(is_complete && found.broken.is_empty(), &found, &text)
 }
 
 fn add_to(record: &AuditRecord, table: &mut Table, clock: &Clock) {

@@ -10,6 +10,7 @@ use super::human;
 use super::requests::RequestArgs;
 use super::retention::footage_table;
 use super::time::Clock;
+use super::{line, print_answer};
 use crate::client::clean;
 
 /// Arguments of `holdfast deletions`.
@@ -57,7 +58,7 @@ impl CancelArgs {
         let (common, ids) = (&self.common, Some(self.ids.clone()).filter(|ids| !ids.is_empty()));
         let request = CancelDeletions { ids, by: common.user(), dry_run: common.dry_run };
         let done = common.post_to::<CancelledDeletions>("/deletions/cancel", &request)?;
-        common.report(&done, &done.message)
+        print_answer(common.json, done.not_undone.is_empty(), &done, &line(&done.message))
     }
 }
 
@@ -83,8 +84,8 @@ fn describe(list: &DeletionList, clock: &Clock) -> String {
             text += &footage_table(&one.footage, clock);
         }
     }
-    for line in &list.not_cancellable {
-        let _ = write!(text, "\nCan't be cancelled here: {}.\n", clean(line));
+    for change in &list.not_cancellable {
+        let _ = write!(text, "\nCan't be cancelled here: {}.\n", clean(change));
     }
     text + match list.deletions.is_empty() {
         true if !list.not_cancellable.is_empty() => "",

@@ -108,7 +108,7 @@ impl RestartOptions {
 }
 
 impl ReportArgs {
-    /// `holdfast support`
+    /// `holdfast support`. Returns whether the file lacks nothing.
     pub fn run(&self) -> anyhow::Result<bool> {
         let now = jiff::Timestamp::from_microsecond(wire::clock::wall().0)?.strftime("%Y%m%d-%H%M%S");
         let file =
@@ -126,7 +126,7 @@ impl ReportArgs {
         );
         text.extend(report.missing.iter().map(|part| line(&format!("It lacks {part}."))));
         self.common.show(
-            true,
+            report.missing.is_empty(),
             &json!({ "file": file, "bytes": content.len(), "missing": report.missing }),
             &text,
         )

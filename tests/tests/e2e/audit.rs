@@ -68,8 +68,8 @@ fn footage_access_and_changes_are_audited() {
         ensure!(scene.rig.sites[0].get("/audit")?["missing"][0]["machine"] == "the hub");
         scene.rig.stop_agent(0)?;
         eventually("the answer says whose records it lacks", PATIENCE, || {
-            let found = scene.rig.hubs[0].holdfast("audit --site shop-1 --footage -1h")?;
-            ensure!(found["missing"][0]["machine"] == "site shop-1", "{found:#}");
+            let found = scene.rig.hubs[0].holdfast_of(None, "audit --site shop-1 --footage -1h")?.json;
+            ensure!(found["ok"] == false && found["missing"][0]["machine"] == "site shop-1", "{found:#}");
             Ok(())
         })?;
         ensure!(hub.get("/audit?site=shop-2")?["missing"].is_null());

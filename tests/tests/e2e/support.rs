@@ -34,8 +34,12 @@ fn ensure_refused(hub: &Daemon, command: &str, words: &str) -> anyhow::Result<()
 
 fn report(scene: &Scene) -> anyhow::Result<Value> {
     let file = scene.file("report.json");
-    scene.rig.hubs[0].holdfast(&format!("support shop-1 --force --out {}", file.display()))?;
-    Ok(serde_json::from_slice(&std::fs::read(file)?)?)
+    let printed =
+        scene.rig.hubs[0].holdfast_of(None, &format!("support shop-1 --force --out {}", file.display()))?;
+    ensure!(printed.json["error"].is_null(), "{printed:?}");
+    let report: Value = serde_json::from_slice(&std::fs::read(file)?)?;
+    ensure!(printed.succeeded == (report["missing"] == json!([])), "{printed:?}");
+    Ok(report)
 }
 
 #[test]

@@ -39,7 +39,11 @@ fn the_hub_knows_who_has_got_a_moment_also_at_a_site_without_its_line() {
         let at = |seconds| began + Duration::from_secs(seconds);
         let seen = |moment: UnixMicros, expected: Value| {
             let command = format!("audit --camera shop-1/till-1 --footage {}", rfc3339(moment));
-            await_rows(|| Ok(hub.holdfast(&command)?["records"].take()), ["action", "reported_by"], &expected)
+            await_rows(
+                || Ok(hub.holdfast_of(None, &command)?.json["records"].take()),
+                ["action", "reported_by"],
+                &expected,
+            )
         };
         scene.await_recorded(Side::Hub, 0, began, 8.0)?;
         let playlist =

@@ -108,11 +108,12 @@ fn a_removed_site_does_not_shorten_its_retention_and_is_announced_even_by_a_hub_
         let (hub, shop) = (&scene.rig.hubs[0], &scene.rig.sites[0]);
         set(scene, SITES[0], Some(SHORTEST_DAYS), None)?;
         await_delay(shop, "delayed")?;
-        hub.holdfast("site remove shop-1 --reason closed --running")?;
+        hub.holdfast("site remove shop-1 --reason closed --running --accept-loss")?;
         wait_until("the deletion is announced", PATIENCE, || Ok(announced(hub)?.len() == 1))?;
         await_delay(shop, "due")?;
 
-        let cancelled = hub.holdfast("deletions cancel")?;
+        let cancelled = hub.holdfast_of(None, "deletions cancel")?.json;
+        ensure!(cancelled["ok"] == false, "{cancelled:#}");
         let is_named = |text: &Value| text.to_string().contains("shop-1 can't be told");
         ensure!(is_named(&cancelled["not_undone"]) && is_named(&cancelled["message"]), "{cancelled:#}");
         ensure!(announced(hub)?.is_empty());
@@ -136,7 +137,7 @@ fn the_only_copy_expires_at_a_site_with_the_permit_but_not_after_a_cancellation_
         hub.holdfast("deletions cancel")?;
         set(scene, SITES[1], Some(SHORTEST_DAYS), None)?;
         await_delay(&scene.rig.sites[1], "delayed")?;
-        hub.holdfast("site remove shop-2 --reason closed --running")?;
+        hub.holdfast("site remove shop-2 --reason closed --running --accept-loss")?;
         set(scene, SITES[2], Some(SHORTEST_DAYS), None)?;
 
         // Footage that is half a minute younger, so the other sites have had time to delete theirs.

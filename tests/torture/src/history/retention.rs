@@ -73,7 +73,11 @@ impl<N: Lines> Player<N> {
     }
 
     pub(super) fn cancel_deletions(&mut self, via: usize) -> anyhow::Result<()> {
-        let answer = self.stage.hubs[via].holdfast("deletions cancel");
+        // The command also fails if it has cancelled something that a site may delete all the same.
+        let answer = self.stage.hubs[via].holdfast_of(None, "deletions cancel").and_then(|printed| {
+            ensure!(printed.json["error"].is_null(), "`holdfast deletions cancel` failed: {}", printed.json);
+            Ok(printed.json)
+        });
         let is_undone = answer.as_ref().is_ok_and(|answer| list(&answer["not_undone"]).is_empty());
         let certain_wait = if is_undone { self.stage.wait() } else { 0 };
         self.levels.cancel(now(), certain_wait, self.through_within());

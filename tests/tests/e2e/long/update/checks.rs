@@ -104,7 +104,13 @@ impl Installation {
             status["sites"].as_array().is_some_and(|sites| sites.len() == 3),
             "`holdfast status` printed {status}"
         );
-        for arguments in ["why shop-1", "hold list", "plan", "audit --from -5m", "prefer shop-3 hub-3"] {
+        // It fails while a site that is being updated may have further records.
+        let audit = node.holdfast_of(release, "audit --from -5m")?.json;
+        ensure!(
+            audit["records"].is_array() && audit["broken"][0].is_null(),
+            "`holdfast audit` printed {audit}"
+        );
+        for arguments in ["why shop-1", "hold list", "plan", "prefer shop-3 hub-3"] {
             succeed(arguments)?;
         }
         let file = self.rig.dir().join("export.mp4");
