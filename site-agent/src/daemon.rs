@@ -110,6 +110,7 @@ impl AgentApiSources {
             archive: self.archive.clone(),
             origin: self.origin,
             uplink: self.uplink.clone(),
+            retention: self.retention.clone(),
         };
         workers.keep_running("forecast", (forecast, foreseen.clone()), |(forecast, foreseen), worker| {
             Box::pin(forecast.run(foreseen, worker))
@@ -387,6 +388,7 @@ fn link_of(uplink: &UplinkStatus, replication: &ReplicationRulesWatch) -> LinkCo
         waits_for: waits_for.to_owned(),
         received: uplink.received(),
         owed: replication.owed().entries.clone(),
+        lost_runs: BTreeMap::new(),
     }
 }
 

@@ -364,6 +364,7 @@ fn view(downlink: &Downlink) -> BacklogPlanner {
             waits_for: unlisted.or_else(|| keepers.as_ref()?.waits_for_other_nodes(site)).unwrap_or_default(),
             connected: state.connected,
             to_site: state.restoring,
+            lost_runs: keepers.as_ref().map(|keepers| keepers.lost_runs(site)).unwrap_or_default(),
             ..LinkConditions::default()
         })
     };

@@ -170,7 +170,6 @@ async fn run_until(
     let sites = downlink.sites.clone();
     let is_connected = Arc::new(move |site: &_| sites.state(site).is_some_and(|site| site.connected));
     let keepers = Keepers::start(context, &storage, &cases, is_connected);
-    keepers.answer_about_sites();
     let updates = Updates::start(context);
     let hub_keys = HubKeys::start(context);
     let downlink = Downlink {

@@ -55,7 +55,7 @@ pub enum Action {
         #[command(flatten)]
         common: RequestArgs,
     },
-    /// Take a site out of service. Its footage and holds are kept; a machine with a new certificate puts it back into service
+    /// Take a site out of service. Its holds and its footage at the hub are kept; a machine with a new certificate puts it back into service
     Remove(Remove),
     /// List sites with their versions and labels
     List(super::site_list::Args),
@@ -91,6 +91,9 @@ pub struct Remove {
     /// Remove it even if its recorder is still running
     #[arg(long)]
     running: bool,
+    /// Remove it even if it has footage that the hub lacks; `holdfast reconcile SITE --all` fetches that
+    #[arg(long)]
+    accept_loss: bool,
     #[command(flatten)]
     common: RequestArgs,
 }
@@ -128,8 +131,9 @@ pub fn run(command: &Action) -> anyhow::Result<bool> {
         Action::Restart(restart) => restart.run(),
         Action::List(list) => super::site_list::run(list),
         Action::Settings(settings) => super::site_settings::run(settings),
-        Action::Remove(Remove { site, reason, running, common }) => {
-            common.ask(site, SiteRequest::Remove { reason: reason.clone(), running: *running })
+        Action::Remove(Remove { site, reason, running, accept_loss, common }) => {
+            let reason = reason.clone();
+            common.ask(site, SiteRequest::Remove { reason, running: *running, accept_loss: *accept_loss })
         }
     }
 }

@@ -53,7 +53,7 @@ fn describe(answer: &SiteExplanation, clock: &Clock) -> String {
     if let Some(SiteRemoval { at, by, reason }) = &known.removed {
         let at = ago(*at);
         return format!(
-            "{site}: removed {at} ago by {by} ({reason}); its footage is kept, and a new certificate puts it back into service\n"
+            "{site}: removed {at} ago by {by} ({reason}); its footage at the hub is kept, and a new certificate puts it back into service\n"
         );
     }
     let mut out = headline(&site, &answer.recording, names, clock);

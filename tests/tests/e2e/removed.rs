@@ -2,10 +2,10 @@
 
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{self, Layout};
-use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, play, site};
+use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
 use ops::init::renew;
-use testbed::rig::{StoreKind, eventually, wait_until};
-use wire::SiteId;
+use testbed::rig::{CameraPlan, StoreKind, eventually, wait_until};
+use wire::{ReplicationMode, SiteId};
 
 #[test]
 fn a_closed_shop_is_removed_and_opens_again_with_a_new_certificate() {
@@ -61,6 +61,57 @@ fn a_closed_shop_is_removed_and_opens_again_with_a_new_certificate() {
 }
 
 #[test]
+fn footage_that_only_the_site_has_is_named_and_fetched_before_its_removal() {
+    let safe = CameraPlan { replicate: ReplicationMode::OnDemand, ..camera("safe") };
+    play(&[site("shop-1", vec![safe])], &QUICK, |scene| {
+        scene.start()?;
+        let began = wire::clock::wall();
+        scene.await_recorded(Side::Site, 0, began, 4.0)?;
+        let until = wire::clock::wall();
+        scene.rig.kill_cameras(0)?;
+        let holdfast =
+            |scene: &Scene, line: &str| scene.holdfast(Side::Hub, 0, &Vec::from_iter(line.split(' ')));
+        eventually("the hub knows of the footage", PATIENCE, || {
+            let plan = holdfast(scene, "reconcile shop-1")?;
+            let staying = &plan["stays_at_site"];
+            ensure!(plan["ok"] == false && staying["to_us"].as_i64() > Some(began.0 + 3_000_000), "{plan:#}");
+            Ok(())
+        })?;
+        let refused = holdfast(scene, "site remove shop-1 --running")?;
+        ensure!(
+            refused["ok"] == false && refused["error"].to_string().contains("B of safe/main"),
+            "{refused:#}"
+        );
+        let accepted = holdfast(scene, "site remove shop-1 --running --accept-loss --dry-run")?;
+        ensure!(accepted["message"].to_string().contains("B of safe/main"), "{accepted:#}");
+
+        let fetched = holdfast(scene, "reconcile shop-1 --all --timeout 90")?;
+        ensure!(fetched["ok"] == true, "{fetched:#}");
+        let [at_site, at_hub] =
+            [Side::Site, Side::Hub].map(|side| scene.coverage(side, 0, "safe", (began, until)));
+        ensure!(at_site?["recorded_s"] == at_hub?["recorded_s"], "the hub lacks some of it");
+
+        scene.rig.stop_agent(0)?;
+        eventually("a search says that the site may have more events", PATIENCE, || {
+            let found = holdfast(scene, "events")?;
+            ensure!(
+                found["ok"] == false && found["elsewhere"].to_string().contains("not connected"),
+                "{found:#}"
+            );
+            Ok(())
+        })?;
+        ensure!(holdfast(scene, "events --from=-2h --to=-1h")?["ok"] == true, "the past isn't in doubt");
+        eventually("it is removed without consent to a loss", PATIENCE, || {
+            let removed = holdfast(scene, "site remove shop-1")?;
+            ensure!(removed["ok"] == true, "{removed:#}");
+            Ok(())
+        })?;
+        ensure!(holdfast(scene, "events")?["ok"] == true, "a removed site sends no more events");
+        Ok(())
+    });
+}
+
+#[test]
 fn a_node_that_has_just_started_never_calls_a_removed_site_unknown() {
     cluster::play(3, 1, |cluster| {
         let (site, began) = (&cluster.sites[0].name, wire::clock::wall());
@@ -70,7 +121,7 @@ fn a_node_that_has_just_started_never_calls_a_removed_site_unknown() {
         let standby = cluster.standby_node(0)?;
         let other = (0..3).find(|node| ![keeper, standby].contains(node)).context("a node is left")?;
         let other = &cluster.hubs[other];
-        other.holdfast(&format!("site remove {site} --reason closed --running"))?;
+        other.holdfast(&format!("site remove {site} --reason closed --running --accept-loss"))?;
 
         other.kill()?;
         other.start()?;
@@ -99,7 +150,7 @@ fn a_node_that_cannot_read_the_store_never_calls_a_removed_site_unknown() {
         let (hub, site, began) = (&cluster.hubs[0], &cluster.sites[0].name, wire::clock::wall());
         cluster.await_recorded(hub, 0, began, 1.0)?;
         hub.await_stored(wire::clock::wall())?;
-        hub.holdfast(&format!("site remove {site} --reason closed --running"))?;
+        hub.holdfast(&format!("site remove {site} --reason closed --running --accept-loss"))?;
 
         store.take_away()?;
         hub.kill()?;

@@ -9,6 +9,7 @@
 //! | `last_words` | every node | without an object store: what the other nodes have, for when one of them is dead |
 //! | `held` | every node | what keepers have found out about held footage |
 //! | `pull` | every node | gets one segment from another node, for a site that asks for it or while the store fails |
+//! | `only_at_site` | the keeper | what would be lost with a site's machine |
 //! | `periods` | the other nodes | keeps `SiteRecord::elsewhere` true |
 //! | `tails` | the other nodes | forgets or salvages the segments that were unfinished when a site moved |
 //! | `silent` | the keeper | salvages the unfinished segments of a recorder that is gone |
@@ -29,6 +30,7 @@ pub mod loss;
 mod lost;
 mod moves;
 mod oldest;
+mod only_at_site;
 mod periods;
 mod pull;
 mod silent;
@@ -153,6 +155,7 @@ impl Keepers {
         relay
             .answer_blocking(spread::SITES_MAX, storage, |storage, ()| Ok(storage.config().limits.sites_max));
         relay.answer_blocking(inventory::INVENTORY, &keepers, inventory::take);
+        relay.answer_blocking(only_at_site::ONLY_AT_SITE, &keepers, only_at_site::survey);
         relay.answer_blocking(last_words::CHANGES, &keepers, last_words::changes);
         relay.answer_blocking(held::HOLD_FINDINGS, &keepers, held::own_findings);
         relay.answer_blocking(tails::COMPLETE, &keepers, tails::which_are_complete);

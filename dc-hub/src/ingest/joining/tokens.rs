@@ -126,6 +126,11 @@ async fn create_site_token(
         notes.push(revoke(&registrar, &site, &draft.by, dry_run).await?);
     } else if request.replace {
         notes.push(format!("The current machine of {site} is revoked when the new one joins."));
+        notes.extend(registrar.quorum.only_at_site(&site).await.map(|footage| {
+            format!(
+                "It has footage that the hub lacks: {footage}. If it still works, run `holdfast reconcile {site} --all` first."
+            )
+        }));
     }
     if request.replace
         && let Some(handover) = Handover::load(&registrar, &site)

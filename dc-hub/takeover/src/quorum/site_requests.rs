@@ -91,6 +91,10 @@ impl Quorum {
                 self.vault_move(site, known, &to.0).await.map_err(Rejection::Impossible)?
             }
             SiteRequest::AcceptLine { undo: false } => self.line_acceptance(&state, site)?,
+            SiteRequest::Remove { accept_loss, .. } => {
+                let (command, says) = command(site, known, present, &body)?;
+                (command, says + &self.loss_by_removal(site, *accept_loss).await?)
+            }
             _ => command(site, known, present, &body)?,
         };
         tracing::info!(
@@ -103,6 +107,23 @@ impl Quorum {
                 Ok(self.assign_preferred(site, &host_ids(hosts)?, came, body.dry_run).await)
             }
             _ => Ok(came),
+        }
+    }
+
+    /// Names the footage that only the site's machine has, or may have.
+    pub async fn only_at_site(&self, site: &SiteId) -> Option<String> {
+        self.keepers.as_ref()?.only_at_site(site).await
+    }
+
+    /// Returns a sentence about the footage that the hub gives up with a site, or refuses to do so without consent.
+    async fn loss_by_removal(&self, site: &SiteId, is_accepted: bool) -> Result<String, Rejection> {
+        match self.only_at_site(site).await {
+            None => Ok(String::new()),
+            Some(footage) if is_accepted => Ok(format!(". This footage is LOST with its machine: {footage}")),
+            Some(footage) => Err(Rejection::Impossible(format!(
+                "{site} has footage that the hub lacks: {footage}. Fetch it with `holdfast reconcile {site} --all` while \
+                 its agent runs, or give it up with --accept-loss"
+            ))),
         }
     }
 
@@ -314,7 +335,7 @@ fn command(
         SiteRequest::Remove { reason, .. } => {
             let until = revoked_until(present);
             let says = format!(
-                "{site} is removed: it has no standby, and its certificates are revoked; its footage and holds are kept as before. A new certificate puts it back into service (`holdfast site add {site}` or `holdfast init DIR --site {site} --renew`)"
+                "{site} is removed: it has no standby, and its certificates are revoked; its holds and its footage at the hub are kept. A new certificate puts it back into service (`holdfast site add {site}` or `holdfast init DIR --site {site} --renew`)"
             );
             (ControlCommand::RemoveSite { site, until, by, reason: reason.clone() }, says)
         }

@@ -8,6 +8,7 @@
 //! before they are stored.
 
 pub mod link_schedule;
+mod only_at_site;
 pub mod periods;
 pub mod plan;
 pub(crate) mod preference;
@@ -17,12 +18,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::status::{Backlog, LossReason, RestoreProgress, Storage, UnsentFootage, UnstoredFootage};
+use api::status::{BACKLOG_PERIODS_MAX, Backlog, LossReason, RestoreProgress, Storage, UnstoredFootage};
 use archive::{ArchiveReader, LedgerRecord, Result};
 use retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use wire::session::site::OwedEntries;
 use wire::{
-    LedgerId, OriginKind, RangeSet, ReplicationMode, SiteId, StreamId, StreamPolicies, TimeRange, UnixMicros,
+    LedgerId, OriginId, OriginKind, RangeSet, ReplicationMode, SiteId, StreamId, StreamPolicies, TimeRange,
+    UnixMicros,
 };
 
 use crate::received::ReceivedEntries;
@@ -31,9 +33,6 @@ use link_schedule::LinkScheduleInterval;
 use plan::{BacklogInputs, BacklogPlan, PendingSegments};
 pub use unsent::BacklogCache;
 use unsent::PendingLedger;
-
-/// Maximum number of periods in a response; the number of further ones is reported.
-const PERIODS_MAX: usize = 1000;
 
 /// Which daemon computes the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,6 +124,8 @@ fn waiting(
 struct Scope {
     around_events: BTreeSet<StreamId>,
     owed: OwedEntries,
+    /// All footage of the site's own recorder counts, whether it is to be sent or not, and no other footage does.
+    is_everything: bool,
 }
 
 /// Sequence numbers of the segments to replicate. May include entries that aren't segments.
@@ -132,6 +133,7 @@ fn wanted(side: PlannerSide, scope: &Scope, ledger: &LedgerId, record: &LedgerRe
     let is_for_events = scope.around_events.contains(&ledger.stream) && record.is_recorded_by_site();
     let kind = ledger.origin.kind();
     match side {
+        _ if scope.is_everything && !record.is_recorded_by_site() => RangeSet::new(),
         // Most of a partner's copy is never sent.
         PlannerSide::Hub if kind == OriginKind::Partner => record.received(),
         PlannerSide::Site if is_for_events => scope.owed.of(ledger).intersection(&record.unacked()),
@@ -171,20 +173,15 @@ fn describe(plan: BacklogPlan, site: &SiteId, mut link: LinkConditions) -> Backl
         connected: link.connected,
         equal: link.connected && plan.segments == 0 && link.waits_for.is_empty(),
         waits_for: link.waits_for,
-        to_hub: UnsentFootage {
-            segments: plan.segments,
-            bytes: plan.bytes,
-            from_us: plan.pieces.iter().map(|piece| piece.from).min(),
-            to_us: plan.pieces.iter().map(|piece| piece.to).max(),
-            pieces_more: plan.pieces.len().saturating_sub(PERIODS_MAX) as u64,
-            pieces: plan.pieces.into_iter().take(PERIODS_MAX).collect(),
-        },
+        to_hub: plan.pieces.into(),
+        stays_at_site: Default::default(),
+        never_sent: BTreeSet::new(),
         to_store: plan.unstored,
         to_site: link.to_site,
         rate_bps: plan.rate.map(|rate| (rate * 8.0).round() as u64),
         duration_s: plan.duration.map(|duration| duration.as_secs_f64()),
         lost_bytes: plan.lost.iter().map(|lost| lost.period.bytes).sum(),
-        lost: plan.lost.into_iter().take(PERIODS_MAX).collect(),
+        lost: plan.lost.into_iter().take(BACKLOG_PERIODS_MAX).collect(),
         lag_s: plan.lag.as_secs_f64(),
     }
 }
@@ -207,6 +204,15 @@ pub struct LinkConditions {
     pub received: ReceivedEntries,
     /// At a site: what is sent of streams that are sent around events.
     pub owed: OwedEntries,
+    /// At the hub: the runs of which the site no longer has the footage from some time on, so that it will never arrive.
+    pub lost_runs: BTreeMap<OriginId, UnixMicros>,
+}
+
+impl LinkConditions {
+    /// Whether the site has lost the segment of this ledger that begins at `start`.
+    fn is_lost(&self, ledger: &LedgerId, start: UnixMicros) -> bool {
+        self.lost_runs.get(&ledger.origin).is_some_and(|from| start >= *from)
+    }
 }
 
 /// Returns the state of a site's link, or `None` if the site is unknown.
@@ -243,11 +249,16 @@ impl BacklogPlanner {
         let scope = Scope {
             around_events: policies.sent_around_events().cloned().collect(),
             owed: link.owed.clone(),
+            is_everything: false,
         };
         for (segments, is_received) in
             self.backlog.with_backlog(&self.archive, (self.side, site), scope, list)?
         {
-            if is_received { &mut unstored } else { &mut waiting }.push(segments);
+            if is_received {
+                unstored.push(segments);
+            } else if !link.is_lost(&segments.ledger, segments.start) {
+                waiting.push(segments);
+            }
         }
         // Unstored footage is deleted after the backlog that is older, and so takes room from it.
         let oldest = waiting.iter().map(|one| one.start).min().unwrap_or(UnixMicros::MAX);
@@ -280,8 +291,14 @@ impl BacklogPlanner {
 
     /// Like [`Self::plan`], as the API shows it.
     pub fn report(&self, site: &SiteId, before: UnixMicros) -> Result<Option<Backlog>> {
-        let planned = self.plan(site, before)?;
-        Ok(planned.map(|(plan, link)| describe(plan, site, link)))
+        let Some((plan, link)) = self.plan(site, before)? else { return Ok(None) };
+        let policies = (self.policies)(site);
+        let mut staying = self.backlog.only_at_site(&self.archive, (self.side, site), &link, before)?;
+        staying.retain(|piece| policies.replicate(&piece.stream).stays_at_site());
+        let streams = staying.iter().map(|piece| piece.stream.clone());
+        let never_sent =
+            streams.filter(|stream| policies.replicate(stream) == ReplicationMode::Never).collect();
+        Ok(Some(Backlog { stays_at_site: staying.into(), never_sent, ..describe(plan, site, link) }))
     }
 }
 
@@ -353,13 +370,14 @@ mod tests {
             backlog: BacklogCache::default(),
         };
         let now = || counts(&planner.report(&site(), UnixMicros::MAX).unwrap().unwrap());
-        assert_eq!(now(), (0, None, true));
+        let staying = || planner.report(&site(), UnixMicros::MAX).unwrap().unwrap().stays_at_site.segments;
+        assert_eq!((now(), staying()), ((0, None, true), 5));
         owed.lock().insert(&ledger(1), 1..3);
         assert_eq!(now(), (2, None, false), "although the ledger hasn't changed");
         archive
             .submit_blocking(ArchiveChange::Acked { ledger: ledger(1), seqs: (1..3).into(), all: false })
             .unwrap();
-        assert_eq!(now(), (0, None, true));
+        assert_eq!((now(), staying()), ((0, None, true), 3));
     }
 
     #[test]

@@ -40,6 +40,13 @@ pub struct PendingSegments {
     pub is_held: bool,
 }
 
+impl PendingSegments {
+    fn period(&self) -> FootagePeriod {
+        let &Self { ref ledger, start, end, bytes, segments, .. } = self;
+        FootagePeriod { stream: ledger.stream.clone(), from: start, to: end, segments, bytes }
+    }
+}
+
 /// The input of the plan.
 #[derive(Clone, Debug, Default)]
 pub struct BacklogInputs {
@@ -64,7 +71,7 @@ pub struct BacklogPlan {
     pub pieces: Vec<FootagePeriod>,
     /// Rate at which the backlog can currently be sent, in bytes per second; `None` if unknown.
     pub rate: Option<f64>,
-    /// Time until everything that isn't lost is replicated; `None` if unknown or never.
+    /// Time until everything that isn't lost is replicated; `None` if unknown or never, or if all is lost.
     pub duration: Option<Duration>,
     /// What will be lost if nothing changes.
     pub lost: Vec<PredictedFootageLoss>,
@@ -130,9 +137,10 @@ pub fn plan(inputs: BacklogInputs) -> BacklogPlan {
             }
         }
     }
+    // Losing all of it doesn't count as having sent it.
+    plan.duration = duration.filter(|_| hopeless.is_empty() || hopeless.len() < inputs.waiting.len());
     hopeless.sort_by_key(|(pending, deleted_at)| Reverse((pending.priority, *deleted_at, pending.start)));
     hopeless.into_iter().for_each(|(pending, _)| plan.append(pending));
-    plan.duration = duration;
     plan.waiting = inputs.waiting;
     plan
 }
@@ -143,9 +151,7 @@ pub fn plan_while_cut(inputs: BacklogInputs) -> BacklogPlan {
     let send_order = plan(inputs.clone()).send_order;
     let mut plan = plan(BacklogInputs { carried: Some(0.0), ..inputs });
     plan.lost.retain(|lost| lost.at <= soon);
-    // Losing all of it some day doesn't count as having sent it.
-    let duration = plan.duration.filter(|_| plan.segments == 0);
-    BacklogPlan { send_order, duration, ..plan }
+    BacklogPlan { send_order, ..plan }
 }
 
 impl BacklogPlan {
@@ -159,7 +165,7 @@ impl BacklogPlan {
         self.segments += pending.segments;
         self.bytes += pending.bytes;
         self.lag = self.lag.max(since(now, pending.start));
-        add_to_periods(&mut self.pieces, pending);
+        add_to_periods(&mut self.pieces, pending.period());
     }
 
     /// Appends the segments to the send order, as far as [`ORDER_MAX`] allows.
@@ -221,18 +227,16 @@ fn since(later: UnixMicros, then: UnixMicros) -> Duration {
 }
 
 /// Adds the segments to their stream's last period if they continue it, and otherwise as a new period.
-fn add_to_periods(pieces: &mut Vec<FootagePeriod>, pending: &PendingSegments) {
-    let last = pieces.iter_mut().rev().find(|piece| piece.stream == pending.ledger.stream);
-    if let Some(piece) =
-        last.filter(|piece| pending.start <= piece.to + ADJACENT_WITHIN && pending.start >= piece.from)
-    {
-        piece.to = piece.to.max(pending.end);
-        piece.segments += pending.segments;
-        piece.bytes += pending.bytes;
-        return;
+pub(super) fn add_to_periods(pieces: &mut Vec<FootagePeriod>, more: FootagePeriod) {
+    let last = pieces.iter_mut().rev().find(|piece| piece.stream == more.stream);
+    match last.filter(|piece| more.from <= piece.to + ADJACENT_WITHIN && more.from >= piece.from) {
+        Some(piece) => {
+            piece.to = piece.to.max(more.to);
+            piece.segments += more.segments;
+            piece.bytes += more.bytes;
+        }
+        None => pieces.push(more),
     }
-    let &PendingSegments { ref ledger, start, end, bytes, segments, .. } = pending;
-    pieces.push(FootagePeriod { stream: ledger.stream.clone(), from: start, to: end, segments, bytes });
 }
 
 /// Adds the segments to their stream's last loss if they continue it and have the same reason, and otherwise as a new loss.
@@ -247,16 +251,14 @@ fn add_loss(
         last.filter(|lost| lost.why == why && pending.start <= lost.period.to + ADJACENT_WITHIN)
     {
         let mut pieces = vec![lost.period.clone()];
-        add_to_periods(&mut pieces, pending);
+        add_to_periods(&mut pieces, pending.period());
         if let [piece] = pieces.as_slice() {
             lost.period = piece.clone();
             lost.at = lost.at.min(at);
             return;
         }
     }
-    let mut pieces = Vec::new();
-    add_to_periods(&mut pieces, pending);
-    lost.extend(pieces.into_iter().map(|period| PredictedFootageLoss { period, at, why }));
+    lost.push(PredictedFootageLoss { period: pending.period(), at, why });
 }
 
 #[cfg(test)]
@@ -429,6 +431,7 @@ mod tests {
             order,
             [("till-2", 3), ("till-2", 2), ("till-2", 1), ("till-1", 3), ("till-1", 2), ("till-1", 1)]
         );
+        assert_eq!(plan.duration, None, "nothing arrives, so there is no time in which it does");
     }
 
     #[test]

@@ -84,7 +84,11 @@ impl PendingLedger {
 
 /// The cached backlog of one site. A site agent needs no more, and a hub is usually asked for one site at a time.
 #[derive(Debug, Default)]
-pub struct BacklogCache(Mutex<Option<(SiteId, Backlog)>>);
+pub struct BacklogCache {
+    to_send: Mutex<Option<(SiteId, Backlog)>>,
+    /// Includes the footage that is sent only on request.
+    everything: Mutex<Option<(SiteId, Backlog)>>,
+}
 
 impl BacklogCache {
     /// Updates the site's backlog and passes it to `to`.
@@ -95,7 +99,7 @@ impl BacklogCache {
         scope: Scope,
         to: impl FnOnce(&BTreeMap<LedgerId, PendingLedger>) -> T,
     ) -> Result<T> {
-        let mut last = self.0.lock();
+        let mut last = if scope.is_everything { &self.everything } else { &self.to_send }.lock();
         let known = last.take().filter(|(of, _)| of == site);
         let (_, backlog) = last.insert(known.unwrap_or_else(|| (site.clone(), Backlog::default())));
         Ok(to(backlog.refresh(archive, side, site, scope)?))
@@ -215,7 +219,7 @@ mod tests {
                 assert_eq!(unsent.blocks.len(), 4);
             });
         };
-        backlog.0.lock().as_mut().map(coarsen).unwrap();
+        backlog.to_send.lock().as_mut().map(coarsen).unwrap();
         assert_eq!(refresh(&backlog, &archive), (16, 0));
         let acked = ArchiveChange::Acked { ledger: ledger(1), seqs: (0..5).into(), all: false };
         archive.submit_blocking(acked).unwrap();

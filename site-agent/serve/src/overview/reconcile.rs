@@ -30,7 +30,7 @@ pub(crate) struct BacklogPlanQuery {
     before_us: Option<i64>,
 }
 
-/// What the site still has to send to the hub
+/// What the site still has to send to the hub, and what stays at the site
 #[utoipa::path(
     get,
     path = "/sites/{site}/reconcile",

@@ -333,6 +333,9 @@ fn machines(sweep: &mut Sweep, stage: &Stage) {
     {
         sweep.surprises.push(format!("a second revocation has failed: {error:#}"));
     }
-    sweep.does("changeSite", &json!({ "action": "remove", "reason": "closed", "running": true }));
+    sweep.does(
+        "changeSite",
+        &json!({ "action": "remove", "reason": "closed", "running": true, "accept_loss": true }),
+    );
     sweep.does("applyFleet", &json!({ "fleet": { "sites": [] }, "prune": true, "accept_deletion": true }));
 }

@@ -145,7 +145,7 @@ impl<N: Lines> Player<N> {
                 let model = &mut self.sites[site];
                 ensure!(!std::mem::replace(&mut model.is_gone, true), "it is gone");
                 self.levels.remove(site);
-                node.holdfast(&format!("site remove {} --running", name(site)))?;
+                node.holdfast(&format!("site remove {} --running --accept-loss", name(site)))?;
                 model.removed_while_waiting = model.at_site.is_waiting(now()).then(now);
             }
             Operation::NewDisk { .. }

@@ -80,6 +80,9 @@ pub enum SiteRequest {
         /// Remove it even if its recorder is running.
         #[serde(default)]
         running: bool,
+        /// Remove it even if it has footage that the hub lacks, or if that is unknown. Without this, the refusal names that footage.
+        #[serde(default)]
+        accept_loss: bool,
     },
 }
 

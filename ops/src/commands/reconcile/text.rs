@@ -1,94 +1,16 @@
-//! `holdfast reconcile`: shows what a site still has to send to its hub, and follows the progress.
+//! A site's backlog in words.
 
-use std::time::Duration;
-
-use api::status::{Backlog, FootagePeriod, LossReason, RestoreProgress, UnsentFootage, UnstoredFootage};
+use api::status::{
+    Backlog, FootagePeriod, LossReason, RestoreProgress, UnsentFootage, UnstoredFootage, human,
+};
 use wire::time::rfc3339;
-use wire::{SiteId, UnixMicros};
 
-use super::common::CommonArgs;
-use super::human;
-use super::table::{Table, cell, number};
-use super::{colours, print, progress};
-use crate::client::{Client, Verbatim, clean};
+use crate::client::clean;
+use crate::commands::table::{Table, cell, number};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Arguments of `holdfast reconcile`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    /// Site ID
-    #[arg(value_name = "SITE", value_parser = |text: &str| SiteId::new(text))]
-    site: SiteId,
-    /// Only show what would be sent, how long that takes and what would be lost. If the hub is unreachable,
-    /// point --at to the site
-    #[arg(long)]
-    dry_run: bool,
-    /// Stop waiting after this many seconds
-    #[arg(long, value_name = "SECONDS")]
-    timeout: Option<u64>,
-    #[command(flatten)]
-    common: CommonArgs,
-}
-
-/// `holdfast reconcile`. Returns whether everything recorded before the call was sent; with `--dry-run`,
-/// whether nothing will be deleted before it is sent.
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    let target = args.common.open()?;
-    let plan = fetch_plan(&target, &args.site, None)?;
-    if !args.common.json {
-        print(&(describe(&plan, colours()) + &unstored(&plan) + &back(&plan)))?;
-    }
-    if args.dry_run {
-        return args.common.show(plan.lost.is_empty(), &plan, "");
-    }
-    let before = wire::clock::wall();
-    let equal = follow(&target, args, before)?;
-    let mut last = fetch_plan(&target, &args.site, None)?;
-    // While cameras record, their newest footage always waits for the store.
-    if equal && last.to_store.is_some() {
-        last = fetch_plan(&target, &args.site, Some(before))?;
-    }
-    args.common.show(equal, &last, "")
-}
-
-fn fetch_plan(
-    target: &Client,
-    site: &SiteId,
-    before: Option<UnixMicros>,
-) -> anyhow::Result<Verbatim<Backlog>> {
-    let before = before.map(|before| format!("?before_us={}", before.0)).unwrap_or_default();
-    Ok(target.fetch(&format!("/sites/{site}/reconcile{before}"))?.value)
-}
-
-/// Waits until everything recorded before `before` is acknowledged. Returns false on timeout.
-fn follow(target: &Client, args: &Args, before: UnixMicros) -> anyhow::Result<bool> {
-    let began = wire::clock::now();
-    let bar = progress();
-    let mut most = 0;
-    loop {
-        let plan = fetch_plan(target, &args.site, Some(before))?;
-        let left = plan.to_hub.bytes + plan.to_site.as_ref().map_or(0, |back| back.bytes);
-        // The segment that was open at the start is added later.
-        most = most.max(left);
-        bar.set_length(most);
-        bar.set_position(most - left);
-        bar.set_message(match (plan.connected, plan.to_hub.segments, plan.to_store) {
-            (false, ..) => "waiting for the connection",
-            (true, 0, Some(_)) => "waiting for the hub's object store",
-            (true, ..) => "sending",
-        });
-        if is_equal(&plan) {
-            bar.finish_and_clear();
-            eprint!("{}: in sync after {:.1} s\n{}", args.site, began.elapsed().as_secs_f64(), back(&plan));
-            return Ok(true);
-        }
-        if args.timeout.is_some_and(|seconds| began.elapsed() >= Duration::from_secs(seconds)) {
-            bar.abandon();
-            return Ok(false);
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
+/// Everything that a plan says.
+pub(super) fn whole(plan: &Backlog, colours: bool) -> String {
+    describe(plan, colours) + &staying(plan) + &unstored(plan) + &back(plan)
 }
 
 fn describe(plan: &Backlog, colours: bool) -> String {
@@ -98,7 +20,11 @@ fn describe(plan: &Backlog, colours: bool) -> String {
         return format!("{site}: waiting for {}\n", clean(&plan.waits_for));
     }
     if segments == 0 {
-        let link = if plan.connected { "in sync" } else { "nothing to send, but not connected" };
+        let link = match (plan.connected, plan.stays_at_site.segments) {
+            (true, 0) => "in sync",
+            (true, _) => "nothing is waiting to be sent",
+            (false, _) => "nothing to send, but not connected",
+        };
         return format!("{site}: {link}\n");
     }
     let mut text = format!(
@@ -131,13 +57,27 @@ fn describe(plan: &Backlog, colours: bool) -> String {
     text
 }
 
+/// Names the footage that the site sends only on request or never, and says how to get it.
+pub(super) fn staying(plan: &Backlog) -> String {
+    let Some(footage) = plan.stays_at_site.description() else { return String::new() };
+    let mut text = format!("only at the site, and lost with its machine: {footage}\n");
+    if plan.stays_at_site.pieces.iter().any(|piece| !plan.never_sent.contains(&piece.stream)) {
+        text += &format!("`holdfast reconcile {} --all` at the hub fetches it\n", clean(&plan.site));
+    }
+    for stream in &plan.never_sent {
+        text +=
+            &format!("{stream} has replicate = \"never\": export it at the site, or change that setting\n");
+    }
+    text
+}
+
 fn unstored(plan: &Backlog) -> String {
     let Some(UnstoredFootage { segments, bytes }) = plan.to_store else { return String::new() };
     format!("{segments} segments ({}) are on a hub node, and not in the store yet\n", human::bytes(bytes))
 }
 
 /// What the hub sends back to the site, if anything.
-fn back(plan: &Backlog) -> String {
+pub(super) fn back(plan: &Backlog) -> String {
     let Some(RestoreProgress { segments: segments @ 1.., bytes, waits_for, .. }) = &plan.to_site else {
         return String::new();
     };
@@ -146,15 +86,21 @@ fn back(plan: &Backlog) -> String {
     format!("{segments} segments (about {}) to send back to the site{waits}\n", human::bytes(*bytes))
 }
 
-/// Whether nothing is left to send in either direction, except what waits for something else.
-fn is_equal(plan: &Backlog) -> bool {
-    plan.equal && plan.to_site.as_ref().is_none_or(|back| back.segments == 0 || !back.waits_for.is_empty())
-}
-
 fn duration(plan: &Backlog) -> String {
     match (plan.duration_s, plan.rate_bps) {
         (_, Some(_)) if !plan.connected => "but the site is not connected".to_owned(),
-        (Some(seconds), Some(rate)) => format!("in {seconds:.0} s at {:.1} Mbit/s", rate as f64 / 1e6),
+        (None, Some(_)) if plan.lost_bytes >= plan.to_hub.bytes.max(1) => {
+            "all of which will be deleted before it is sent".to_owned()
+        }
+        (Some(seconds), Some(rate)) => {
+            let time = format!("in {seconds:.0} s at {}", human::rate(rate));
+            match plan.lost_bytes {
+                0 => time,
+                lost => {
+                    format!("of which {} will be deleted first, and the rest sent {time}", human::bytes(lost))
+                }
+            }
+        }
         (_, Some(_)) if !plan.waits_for.is_empty() => format!("waiting for {}", clean(&plan.waits_for)),
         (_, Some(_)) => "which will never finish: live video uses all the bandwidth".to_owned(),
         _ => "bandwidth unknown".to_owned(),
@@ -165,6 +111,7 @@ fn duration(plan: &Backlog) -> String {
 mod tests {
     use serde_json::json;
 
+    use super::super::is_equal;
     use super::*;
 
     #[test]
@@ -175,10 +122,14 @@ mod tests {
         (lost["at"], lost["why"]) = (json!(1_750_001_000_000_000_i64), json!("room"));
         let plan = json!({"site": "shop-1", "connected": true, "equal": false,
             "to_hub": {"segments": 60, "bytes": 300_000_000, "pieces": [piece], "pieces_more": 0},
-            "rate_bps": 8_000_000, "duration_s": 300.0, "lost": [lost], "lost_bytes": 300_000_000, "lag_s": 600.0});
+            "rate_bps": 8_000_000, "duration_s": 200.0, "lost": [lost], "lost_bytes": 100_000_000, "lag_s": 600.0});
         let text = describe(&serde_json::from_value(plan).unwrap(), false);
         assert!(text.starts_with("shop-1: 60 segments (300.0 MB) to send to the hub, "), "{text}");
-        assert!(text.contains("in 300 s at 8.0 Mbit/s") && text.contains("till-1/main"), "{text}");
+        assert!(
+            text.contains("100.0 MB will be deleted first, and the rest sent in 200 s at 8 Mbit/s")
+                && text.contains("till-1/main"),
+            "{text}"
+        );
         assert!(
             text.contains("will be deleted before it is sent: till-1/main from 2025-06-15T15:06:40.000000Z"),
             "{text}"
@@ -217,5 +168,39 @@ mod tests {
             |connected, rate| duration(&Backlog { connected, rate_bps: Some(rate), ..Backlog::default() });
         assert!(at(true, 0).contains("never finish"));
         assert_eq!([at(false, 0), at(false, 8_000_000)], ["but the site is not connected"; 2]);
+    }
+
+    #[test]
+    fn footage_that_stays_at_the_site_is_named_and_not_called_in_sync() {
+        let piece =
+            json!({"stream": "safe/main", "from": 0, "to": 60_000_000, "segments": 6, "bytes": 28_000_000});
+        let pieces: Vec<FootagePeriod> = vec![serde_json::from_value(piece).unwrap()];
+        let plan = Backlog {
+            site: "shop-1".into(),
+            connected: true,
+            stays_at_site: pieces.into(),
+            ..Backlog::default()
+        };
+        let text = whole(&plan, false);
+        assert!(
+            text.contains("28.0 MB of safe/main between 1970-01-01T00:00:00Z and 1970-01-01T00:01:00Z"),
+            "{text}"
+        );
+        assert!(text.contains("reconcile shop-1 --all") && !text.contains("in sync"), "{text}");
+        let text = whole(&Backlog { never_sent: ["safe/main".parse().unwrap()].into(), ..plan }, false);
+        assert!(text.contains("export it at the site") && !text.contains("--all"), "{text}");
+    }
+
+    #[test]
+    fn a_backlog_that_is_lost_whole_gets_no_time_for_sending() {
+        let to_hub = UnsentFootage { segments: 6, bytes: 28_000_000, ..UnsentFootage::default() };
+        let plan = Backlog {
+            connected: true,
+            to_hub,
+            rate_bps: Some(0),
+            lost_bytes: 28_000_000,
+            ..Backlog::default()
+        };
+        assert_eq!(duration(&plan), "all of which will be deleted before it is sent");
     }
 }

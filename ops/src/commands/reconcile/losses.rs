@@ -1,0 +1,82 @@
+//! Finds the footage that has left a site's backlog by being deleted. The backlog alone can't tell that from being sent.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use api::footage::Coverage;
+use api::status::FootagePeriod;
+use serde::Serialize;
+use wire::time::rfc3339_seconds;
+use wire::{SiteId, StreamId, TimeRange, UnixMicros};
+
+use crate::client::Client;
+use crate::commands::camera::SelectedStream;
+
+/// The longest range of a timeline's summary.
+const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
+/// The cause of a gap whose footage was deleted before the hub had it.
+const CAUSE: &str = "lost_before_replication";
+
+/// Footage that the site has deleted before the hub had it.
+#[derive(Debug, Serialize)]
+pub(super) struct DeletedPeriod {
+    stream: StreamId,
+    from: UnixMicros,
+    to: UnixMicros,
+}
+
+impl std::fmt::Display for DeletedPeriod {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let [from, to] = [self.from, self.to].map(rfc3339_seconds);
+        write!(f, "deleted before it was sent: {} from {from} to {to}", self.stream)
+    }
+}
+
+/// Returns the parts of `awaited` that the timeline shows as deleted before the hub had them.
+pub(super) fn deleted_of<'a>(
+    daemon: &Client,
+    site: &SiteId,
+    awaited: impl Iterator<Item = &'a FootagePeriod>,
+) -> anyhow::Result<Vec<DeletedPeriod>> {
+    let mut by_stream = BTreeMap::<&StreamId, Vec<TimeRange>>::new();
+    for piece in awaited {
+        by_stream.entry(&piece.stream).or_default().push(TimeRange::new(piece.from, piece.to));
+    }
+    let mut deleted = Vec::new();
+    for (stream, pieces) in by_stream {
+        let Some(whole) = pieces.iter().copied().reduce(TimeRange::hull) else { continue };
+        for gap in lost_times(daemon, site, stream, whole)? {
+            let parts = pieces.iter().filter_map(|piece| piece.intersect(gap));
+            deleted.extend(parts.map(|part| DeletedPeriod {
+                stream: stream.clone(),
+                from: part.start,
+                to: part.end,
+            }));
+        }
+    }
+    Ok(deleted)
+}
+
+fn lost_times(
+    daemon: &Client,
+    site: &SiteId,
+    stream: &StreamId,
+    range: TimeRange,
+) -> anyhow::Result<Vec<TimeRange>> {
+    let selected = SelectedStream {
+        site: site.to_string(),
+        camera: stream.camera().to_owned(),
+        stream: stream.stream().to_owned(),
+    };
+    let mut lost = Vec::new();
+    let mut from = range.start;
+    while from < range.end {
+        let to = range.end.min(from + RANGE_MAX);
+        let path = selected.path(&format!("coverage?summary=1&from={}&to={}", from.0, to.0));
+        let coverage = daemon.get_typed::<Coverage>("timeline", &path)?.value;
+        let gaps = coverage.spans.iter().filter(|span| span.cause.as_deref() == Some(CAUSE));
+        lost.extend(gaps.map(|span| TimeRange::new(span.period.from_us, span.period.to_us)));
+        from = to;
+    }
+    Ok(lost)
+}
