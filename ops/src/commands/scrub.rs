@@ -76,7 +76,9 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 /// The hub knows only part of a site's status.
 fn fetch_status(client: &Client, args: &Args) -> anyhow::Result<Scrub> {
     if args.site.is_none() {
-        return Ok(client.get_typed("scrub", &args.path())?.value);
+        let scrub: Scrub = client.get_typed("scrub", &args.path())?.value;
+        // Footage on a missing disk needs another copy too. A site's report counts it already.
+        return Ok(Scrub { wanted: scrub.wanted + scrub.away, ..scrub });
     }
     let scrub: SiteScrub = client.get_typed("scrub", &args.path())?.value;
     let SiteScrub { read_segments, read_bytes, bad, missing, failing, repaired, given_up, .. } = scrub;

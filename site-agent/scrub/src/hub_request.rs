@@ -24,7 +24,7 @@ impl ScrubStatus {
             failing: shown.totals.failing,
             repaired: shown.totals.repaired,
             given_up: shown.totals.given_up,
-            wanted: shown.wanted,
+            wanted: shown.wanted + shown.away,
             asked: shown.asked,
             pass_segments: shown.pass_segments,
             pass_bytes: shown.pass_bytes,

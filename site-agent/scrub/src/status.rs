@@ -93,6 +93,7 @@ impl ScrubStatus {
             disks: if disks.len() > 1 { by_disk(disks, progress) } else { BTreeMap::new() },
             totals: progress.totals.into(),
             wanted: damage.wanted,
+            away: damage.away,
             pass: progress.pass,
             asked: progress.asked || state.asked,
             began_us: UnixMicros(progress.began_us),

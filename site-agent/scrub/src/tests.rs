@@ -283,7 +283,10 @@ fn a_vault_writes_off_a_damaged_segment_only_once_the_site_has_deleted_it() {
         .unwrap();
     assert_eq!(archive.damage_counts().wanted, 2, "why it is gone here has yet to be said");
     scrub.record_unrepairable();
-    assert_eq!(archive.damage_counts(), archive::DamageCounts { wanted: 1, repaired: 0, given_up: 1 });
+    assert_eq!(
+        archive.damage_counts(),
+        archive::DamageCounts { wanted: 1, away: 0, repaired: 0, given_up: 1 }
+    );
     assert_eq!(archive.ledger(&ledger(1)).unwrap().gone().values().collect::<Vec<_>>(), [0]);
     assert_eq!([2, 12].map(|at| cause_at(&archive, at)), [Some(GapCause::Corrupt); 2]);
 }

@@ -31,6 +31,8 @@ pub struct SegmentEntry {
 pub struct DamageCounts {
     /// Segments that need another copy, without those on missing disks.
     pub wanted: u64,
+    /// Segments on missing disks, of which there is no other copy here yet.
+    pub away: u64,
     /// Segments repaired since the archive was opened.
     pub repaired: u64,
     /// Segments recorded as lost since the archive was opened.
@@ -65,6 +67,7 @@ impl ArchiveReader {
                 .values()
                 .map(|record| record.damaged().difference(&record.away()).len())
                 .sum(),
+            away: self.inner.ledgers.read().values().map(|record| record.away().len()).sum(),
             repaired: counts.repaired.load(Ordering::Relaxed),
             given_up: counts.given_up.load(Ordering::Relaxed),
         }

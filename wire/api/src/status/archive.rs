@@ -202,6 +202,9 @@ pub struct Scrub {
     pub totals: ScrubTotals,
     /// Damaged segments that haven't been replaced yet.
     pub wanted: u64,
+    /// Segments that can't be checked, since their disk is missing and they haven't been replaced yet.
+    #[serde(default)]
+    pub away: u64,
     pub pass: u64,
     /// An operator requested this pass.
     pub asked: bool,
