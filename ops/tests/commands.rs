@@ -353,14 +353,14 @@ async fn an_export_is_saved_and_passes_verification() {
     let bytes = std::fs::metadata(&file).unwrap().len();
     assert_eq!((&response["file"], &response["bytes"]), (&json!(text(&file)), &json!(bytes)));
     assert_eq!((&response["frames"], &response["segments"]), (&json!(1150), &json!(12)));
-    assert_eq!((&response["verified"], &response["ok"]), (&json!(true), &json!(true)));
+    assert_eq!((&response["verified"], &response["ok"]), (&json!(false), &json!(true)), "it is unsigned");
     assert_eq!(response["from"], "2023-11-14T22:13:20.000000Z");
     assert_eq!(response["to"], "2023-11-14T22:14:16.960000Z");
     assert_eq!(response["gaps"][1]["cause"], "camera_down");
     assert!(!hub.file("a.mp4.part").exists());
 
     let ran = run(&["verify", text(&file)]).await;
-    assert!(ran.ok && ran.out.contains("1150 in 46 fragments of 12 segments"), "{}{}", ran.out, ran.err);
+    assert!(!ran.ok && ran.out.contains("1150 in 46 fragments of 12 segments"), "{}{}", ran.out, ran.err);
     assert!(
         ran.out.contains("\nintact, unsigned: every fragment matches its recorded checksum"),
         "{}",
@@ -368,9 +368,10 @@ async fn an_export_is_saved_and_passes_verification() {
     );
     let response = run(&["verify", text(&file), "--json"]).await.json();
     assert_eq!(
-        (&response["ok"], &response["fragments"], &response["problems"]),
+        (&response["intact"], &response["fragments"], &response["problems"]),
         (&json!(true), &json!(46), &json!([]))
     );
+    assert_eq!((&response["verified"], &response["ok"]), (&json!(false), &json!(false)));
 
     let again = hub.ask("export", 0, 10, &["-o", text(&file)]).await;
     assert!(!again.ok && again.err.contains("--force"), "{}", again.err);

@@ -33,7 +33,7 @@ fn client_of(daemon: &LocalDaemon) -> Option<Client> {
 }
 
 /// Returns the roots with the present revocations. A site doesn't hand them out, and neither does a node without a majority.
-fn of_hub(daemon: &Client) -> Option<Authority> {
+pub(super) fn of_hub(daemon: &Client) -> Option<Authority> {
     let file = daemon.fetch::<AuthorityFile>("/ca").ok()?.value;
     Authority::from_pem(&Pem::parse(file.pem.as_bytes())).ok()
 }

@@ -68,7 +68,7 @@ struct Output<T> {
     left_out: Vec<LeftOut>,
 }
 
-/// `holdfast export`. Returns whether the file is verified, and has all that was recorded of the range.
+/// `holdfast export`. Returns whether the file passes its check, and has all that was recorded of the range.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     Range::ask(Some(&args.from), Some(&args.to), &clock, |range| export(args, &range, &clock))
@@ -83,10 +83,10 @@ fn export(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
     let headers = download(&target, &camera, range, args, &mut part)
         .map_err(|error| explain(error, (&target, &camera), range, clock))?;
 
-    // Only a verified file gets the requested name.
-    let (report, bytes) = verify::check(part.path())?;
+    // Only an intact file gets the requested name. If its signer isn't trusted, it is still all that there is of that time.
+    let (report, bytes) = verify::check_download(part.path(), &target, &args.common.target)?;
     let mut shown = args.output.clone();
-    if report.ok {
+    if report.intact {
         part.finish()?;
     } else {
         part.path().clone_into(&mut shown);
@@ -104,7 +104,7 @@ fn export(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
         print(&verify::describe(&report, &shown, bytes, clock))?;
     }
     if !report.ok {
-        eprintln!("holdfast: verification failed; the download is kept with the suffix .part");
+        eprintln!("holdfast: verification failed; the download is kept as {}", shown.display());
         return Ok(false);
     }
     if !complete {

@@ -39,6 +39,11 @@ impl TargetArgs {
         self.open_with_patience(SILENCE)
     }
 
+    /// The file from `--ca`, or from the environment.
+    pub(super) fn given_authority(&self) -> Option<PathBuf> {
+        self.ca.clone().or_else(|| std::env::var_os(CA).filter(|file| !file.is_empty()).map(PathBuf::from))
+    }
+
     /// For requests on which the daemon may work for up to `silence`.
     pub(super) fn open_with_patience(&self, silence: Duration) -> anyhow::Result<Client> {
         let env = std::env::var(AT).ok().filter(|at| !at.is_empty());
@@ -47,11 +52,7 @@ impl TargetArgs {
         let at = given.or(local.as_ref().map(|local| local.url.as_str())).unwrap_or(DEFAULT_AT);
         let base = address(at)?;
         let token = self.token.find(&base)?;
-        let ca = self
-            .ca
-            .clone()
-            .or_else(|| std::env::var_os(CA).filter(|file| !file.is_empty()).map(PathBuf::from))
-            .or_else(|| local?.https_authority());
+        let ca = self.given_authority().or_else(|| local?.https_authority());
         Ok(Client::with_authority(base, token, silence, ca.as_deref())?.with_failover().with_version_check())
     }
 }

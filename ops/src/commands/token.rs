@@ -80,7 +80,7 @@ fn port_of(listen: &str) -> &str {
 }
 
 /// Whether this is a loopback address.
-fn is_here(base: &str) -> bool {
+pub(super) fn is_here(base: &str) -> bool {
     let uri: Option<ureq::http::Uri> = base.parse().ok();
     let Some(host) = uri.as_ref().and_then(|uri| uri.host()) else { return false };
     let host = host.trim_start_matches('[').trim_end_matches(']');

@@ -19,9 +19,11 @@ use wire::time::rfc3339;
 
 use super::coverage::{frames_lost, recorded_twice, source_description, span_description};
 use super::table::{Table, cell, number};
+use super::target::TargetArgs;
 use super::time::Clock;
+use super::token::is_here;
 use super::{authority, bar, human, print, print_json};
-use crate::client::clean;
+use crate::client::{Client, clean};
 
 /// Lines of findings. `--json` has all.
 const FINDINGS_MAX: usize = 50;
@@ -98,9 +100,27 @@ fn differing_fingerprints(report: &Report, trust: &Trust) -> Option<String> {
     })
 }
 
-/// Verifies a file without anything to trust. Also returns its length.
-pub(super) fn check(path: &Path) -> anyhow::Result<(Report, u64)> {
-    check_with(path, &Trust::default())
+/// Verifies a file that `daemon` has just sent, with its installation's authority. Also returns its length.
+///
+/// A daemon on this machine is believed, and so is a hub. A site elsewhere is checked with what this machine knows, since it may be
+/// in a thief's hands and state any authority.
+pub(super) fn check_download(
+    path: &Path,
+    daemon: &Client,
+    options: &TargetArgs,
+) -> anyhow::Result<(Report, u64)> {
+    let trusting = |authority| check_with(path, &Trust { authority, ..Trust::default() });
+    if is_here(daemon.base()) {
+        return check_with(path, &Trust { is_own_file: true, ..Trust::default() });
+    }
+    if let Some(authority) = authority::of_hub(daemon) {
+        return trusting(Some(authority));
+    }
+    let given = options.given_authority().and_then(|file| authority::read(&file).ok());
+    let (report, bytes) = trusting(given.or_else(authority::of_this_machine))?;
+    // That authority may be meant for HTTPS alone, so a file that isn't under it is unchecked rather than forged.
+    let is_unrelated = report.exported.as_ref().is_some_and(|exported| exported.signer.authority.is_none());
+    if is_unrelated && report.authority_checked { trusting(None) } else { Ok((report, bytes)) }
 }
 
 fn check_with(path: &Path, trust: &Trust) -> anyhow::Result<(Report, u64)> {
@@ -323,7 +343,7 @@ mod tests {
     fn parts_from_a_card_are_named_with_their_time_error() {
         let file = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("../site-agent/serve/tests/released/1928378e/h264-aac.export.mp4");
-        let (mut report, bytes) = check(&file).unwrap();
+        let (mut report, bytes) = check_with(&file, &Trust::default()).unwrap();
         assert!(!describe(&report, &file, bytes, &Clock::system()).contains("not from the site's"));
         report.sources.extend(SourcedPeriod::of(wire::OriginKind::Card, (0, 42_000_000), 500_000));
         let text = describe(&report, &file, bytes, &Clock::system());
@@ -337,7 +357,7 @@ mod tests {
         for (release, format) in [("2be55a4", 1), ("1928378e", 2)] {
             let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../site-agent/serve/tests/released");
             let file = samples.join(release).join("h264-aac.export.mp4");
-            let (report, bytes) = check(&file).unwrap();
+            let (report, bytes) = check_with(&file, &Trust::default()).unwrap();
             let (json, text) =
                 (to_json(&report, &file, bytes), describe(&report, &file, bytes, &Clock::system()));
             assert_eq!((&json["intact"], &json["format"]), (&json!(true), &json!(format)));

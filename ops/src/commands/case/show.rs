@@ -132,6 +132,7 @@ fn file(job: &Job, file: &ExportedFile, clock: &Clock) -> String {
     if let Some(check) = &file.check {
         let verdict = match check.verdict {
             FileVerdict::Verified => cell("verified").tone(Tone::Good),
+            FileVerdict::Unconfirmed => cell("intact, not confirmed by a hub"),
             FileVerdict::Unsigned if job.masking.is_some() => cell("masked copy, not the original"),
             FileVerdict::Unsigned => cell("intact, unsigned"),
             FileVerdict::Failed => cell("NOT ok").tone(Tone::Bad),

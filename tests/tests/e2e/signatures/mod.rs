@@ -2,6 +2,7 @@
 
 mod damaged_key;
 mod forgers;
+mod line_down;
 mod survival;
 mod theft;
 
@@ -68,14 +69,33 @@ impl Period {
         flags: &str,
         ready: impl Fn(&Value) -> bool,
     ) -> anyhow::Result<Exported> {
-        let [from, to] = [self.from, self.to].map(rfc3339);
-        let command =
-            format!("export shop-1/till-1 --from {from} --to {to} --force -o {}{flags}", file.display());
+        let command = self.export_command(&file) + flags;
         eventually(&format!("{} exports {}", daemon.name, file.display()), PATIENCE, || {
             let report = daemon.holdfast(&command)?;
             ensure!(ready(&report), "{report}");
             Ok(Exported(file.clone()))
         })
+    }
+
+    /// Waits until the daemon exports all of it, which the command must call a failure because its recorder is revoked.
+    fn export_revoked(self, daemon: &Daemon, file: PathBuf) -> anyhow::Result<Exported> {
+        let command = self.export_command(&file);
+        let printed = eventually(&format!("{} exports {}", daemon.name, file.display()), PATIENCE, || {
+            let printed = daemon.holdfast_of(None, &command)?;
+            ensure!(
+                printed.json["intact"] == true && list(&printed.json["gaps"]).is_empty(),
+                "{}",
+                printed.json
+            );
+            Ok(printed)
+        })?;
+        ensure!(!printed.succeeded && printed.json["findings"][0]["kind"] == "revoked", "{}", printed.json);
+        Ok(Exported(file))
+    }
+
+    fn export_command(self, file: &Path) -> String {
+        let [from, to] = [self.from, self.to].map(rfc3339);
+        format!("export shop-1/till-1 --from {from} --to {to} --force -o {}", file.display())
     }
 }
 

@@ -61,7 +61,7 @@ fn what_arrived_before_a_theft_verifies_and_what_the_thief_signs_does_not() {
         renew(&scene.file("installation"), std::slice::from_ref(&shop.id), &[])?;
         shop.cable.heal()?;
         shop.start()?;
-        let handed_in = afterwards.export(hub, scene.file("handed-in.mp4"))?;
+        let handed_in = afterwards.export_revoked(hub, scene.file("handed-in.mp4"))?;
         for authority in [&authority, &scene.rig.authority()] {
             handed_in.verify_with(authority)?.fails_for("revoked")?;
         }

@@ -482,8 +482,11 @@ pub struct FileCheck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum FileVerdict {
-    /// Intact, and signed by machines of this installation.
+    /// Intact, signed by machines of this installation, and received by its hub.
     Verified,
+    /// Intact and signed by machines of this installation, but all or a part of it has no receipt of the hub, as while a site's
+    /// line is down.
+    Unconfirmed,
     /// Intact, but all or a part of it has no signature.
     Unsigned,
     Failed,

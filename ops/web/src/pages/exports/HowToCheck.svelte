@@ -83,7 +83,7 @@
     <div class="stack">
       <h3>{t.exports.provesNot}</h3>
       <p class="small soft">
-        {job.masking ? t.masking.limits : verdict === 'unsigned' ? t.exports.limitsUnsigned : ''}
+        {job.masking ? t.masking.limits : t.exports.limitsOf[verdict]}
         {t.exports.limits}
       </p>
     </div>

@@ -29,6 +29,8 @@ function file(verdict?: Schemas['FileVerdict'], incomplete = false): Schemas['Ex
 test('an export is as good as its worst file', () => {
   expect(verdictOf({ files: [file('verified')] })).toBe('verified');
   expect(verdictOf({ files: [file('verified'), file()] })).toBe('unsigned');
+  expect(verdictOf({ files: [file('verified'), file('unconfirmed')] })).toBe('unconfirmed');
+  expect(stateText({ state: 'done', files: [file('unconfirmed')] })).toBe('Ready');
   expect(stateText({ state: 'done', files: [file('unsigned')] })).toBe('Ready');
   expect(stateText({ state: 'done', files: [file('verified', true)] })).toBe('Incomplete');
   expect(stateText({ state: 'done', files: [file('verified', true), file('failed')] })).toBe('Check failed');

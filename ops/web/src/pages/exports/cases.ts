@@ -64,8 +64,7 @@ export const fileUrl = (job: Job, name: string) => `${API}/exports/${job.id}/fil
 /** The worst of its files. Those of earlier releases weren't checked, and are unsigned. */
 export function verdictOf({ files }: Pick<Job, 'files'>): Schemas['FileVerdict'] {
   const verdicts = files.map((file) => file.check?.verdict ?? 'unsigned');
-  if (verdicts.includes('failed')) return 'failed';
-  return verdicts.includes('unsigned') ? 'unsigned' : 'verified';
+  return (['failed', 'unsigned', 'unconfirmed'] as const).find((one) => verdicts.includes(one)) ?? 'verified';
 }
 
 export const hasFailed = (job: Pick<Job, 'state' | 'files'>) => job.state === 'failed' || verdictOf(job) === 'failed';

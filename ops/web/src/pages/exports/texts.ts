@@ -83,11 +83,17 @@ export const exporting = {
     ['Nothing was changed.', 'Each frame is the one that the recorder wrote.'],
     ['Nothing was left out.', 'Every requested moment is in the file, or is named as a gap.'],
   ],
-  signed: ['Who recorded it.', 'A machine of this installation signed each part, and the file names it.'],
+  signed: ['Who recorded it.', 'A machine of this installation signed each part, and the hub received it.'],
   provesNothing: 'A file has failed its check. Don’t hand it over as evidence.',
   provesNot: 'What it doesn’t',
   limits: 'That the camera saw what was really there, or that a clock was right.',
-  limitsUnsigned: 'Who recorded what is unsigned.',
+  limitsOf: {
+    verified: '',
+    unconfirmed:
+      'That the recorder was still in the right hands, since the hub hasn’t confirmed all of it. Export it again once the site has reached its hub.',
+    unsigned: 'Who recorded what is unsigned.',
+    failed: '',
+  },
 
   case: {
     number: 'Case number',
@@ -127,7 +133,12 @@ export const exporting = {
   checker: 'Checker',
   checkerText: 'Checks a video in any browser, offline',
   checkFailed: 'Check failed',
-  verdicts: { verified: 'Verified', unsigned: 'Intact, unsigned', failed: 'Failed its check' },
+  verdicts: {
+    verified: 'Verified',
+    unconfirmed: 'Intact, not confirmed by a hub',
+    unsigned: 'Intact, unsigned',
+    failed: 'Failed its check',
+  },
   share: 'Share with colleagues',
   unshare: 'Stop sharing',
   shared: 'All who could export this footage themselves can open this page.',

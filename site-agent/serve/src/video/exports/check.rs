@@ -8,7 +8,7 @@ use api::status::human;
 use archive::footage_files::{ExportFile, FootageKeys};
 use media::proof::{
     DeclaredGap, FootageRole, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict, caveats,
-    statements, verify_export_with,
+    next_steps, statements, verify_export_with,
 };
 use playback::export::WITHHELD;
 use ring::digest::{Context, SHA256, digest};
@@ -62,6 +62,7 @@ pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
     let (mut signers, mut remarks) =
         (Vec::new(), Vec::from_iter(caveats(report).into_iter().map(str::to_owned)));
     remarks.extend(faults(report, times));
+    remarks.extend(next_steps(report).into_iter().map(str::to_owned));
     for statement in statements(report, times) {
         match statement.label {
             "note" | "masked" => remarks.push(statement.text),
@@ -80,9 +81,8 @@ pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
     FileCheck {
         verdict: match report.verdict {
             Verdict::Verified => FileVerdict::Verified,
-            Verdict::Unsigned | Verdict::Unchecked | Verdict::Unconfirmed | Verdict::Masked => {
-                FileVerdict::Unsigned
-            }
+            Verdict::Unconfirmed => FileVerdict::Unconfirmed,
+            Verdict::Unsigned | Verdict::Unchecked | Verdict::Masked => FileVerdict::Unsigned,
             Verdict::Failed => FileVerdict::Failed,
         },
         signers: shortened(signers),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::footage::{CaseStill, CutCopy, ExportedFile, Job, LeftOut, ViewingCopy};
 use api::status::human;
-use media::proof::{Report, ShowTime, Verdict, caveats, statements, verdict_line};
+use media::proof::{Report, ShowTime, Verdict, caveats, next_steps, statements, verdict_line};
 use wire::UnixMicros;
 use wire::time::ClockOffset;
 
@@ -20,7 +20,7 @@ const HOW_TO_CHECK: &str = "\
 Whoever could replace the files could replace this page too.</li>
 <li>Open <code>verify.html</code> in a browser, and give it a video and that fingerprint. It needs no network. Or run
 <code>holdfast verify FILE --fingerprint FINGERPRINT</code>. With a fresh <code>ca.pem</code> from the sender instead of the
-fingerprint, the check also knows which recorders have been revoked since.</li>
+fingerprint, the check also knows which machines have been revoked since. Only the result “verified” proves the source.</li>
 <li>To see that a copy is the file that was handed over, compare its SHA-256 with the one above, which is also in the sender's
 audit log: <code>certutil -hashfile FILE SHA256</code> on Windows, <code>shasum -a 256 FILE</code> elsewhere.</li>
 </ol>
@@ -181,6 +181,7 @@ fn file_section(
         page.fact(&(initial.to_ascii_uppercase() + rest), &statement.text);
     }
     page.fact("Sender's check", &verdict(report));
+    next_steps(report).into_iter().for_each(|step| page.fact("Next step", step));
     if let Some(copy) = &file.viewing_copy {
         let ViewingCopy { name, sha256, .. } = copy;
         page.fact(
