@@ -80,10 +80,11 @@ impl Reporter {
                 storage_days: link.and_then(|link| link.outlook.storage_days),
                 ..tally::site(&surveyed, &drills, tally::Times { range, now }, listed_max)
             };
-            let is_out_of_service = known.is_some_and(|known| known.revoked);
+            let has_closed = reported.cameras == 0 && known.is_some_and(|known| known.removed.is_some());
             let is_later = oldest.entries_since.get(site).is_some_and(|since| *since >= range.end);
-            // A shop that had closed or hadn't opened yet lacks nothing.
-            (is_asked_for || reported.cameras > 0 || !(is_out_of_service || is_later)).then_some(reported)
+            let out_of_service = has_closed || (reported.cameras == 0 && is_later);
+            // Otherwise every shop that has ever closed would stay in the daily report.
+            (is_asked_for || !has_closed).then_some(ReportedSite { out_of_service, ..reported })
         };
         let sites = survey.examine(sites.into_iter().collect(), examine).await?;
         let sites = Vec::from_iter(sites.into_iter().flatten());

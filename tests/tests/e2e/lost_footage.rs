@@ -161,7 +161,7 @@ fn a_node_with_an_empty_vault_knows_what_it_has_lost_and_what_had_expired() {
         scene.start()?;
         let (hub, agent) = (&scene.rig.hubs[0], &scene.rig.sites[0]);
         let expired = next_segment(hub, "till-1", "recorded")?;
-        hub.holdfast("retention set shop-1 --days 0.00005 --yes")?;
+        hub.holdfast("retention set shop-1 --days 0.0001 --yes")?;
         await_all(hub, "till-1", expired, "expired")?;
         hub.holdfast("retention set shop-1 --days 30 --yes")?;
         ensure!(reported(hub, expired)? == [length_s(expired), 0.0], "expiry has changed the report");

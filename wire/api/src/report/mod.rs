@@ -40,6 +40,9 @@ pub struct ReportedSite {
     /// By id, of the cameras that have a name.
     #[serde(default)]
     pub camera_names: BTreeMap<String, String>,
+    /// Whether it hadn't begun to record in the period, or had closed before. It lacks nothing then.
+    #[serde(default)]
+    pub out_of_service: bool,
     /// Those that were to be recorded in the period.
     pub cameras: usize,
     /// From 0 to 1: `recorded_s` of the sum of it, `missing_s` and `unknown_s`. Null if that sum is 0.
@@ -142,7 +145,7 @@ impl RecordingReport {
             // The bits of numbers that aren't negative have their order.
             let share = site.recorded_share.unwrap_or(1.0).to_bits();
             let others = (site.failed_drills(), site.recorded_share.is_none(), site.takeover_count());
-            (share, Reverse((site.missing_s.to_bits(), others)), site.site.clone())
+            (site.out_of_service, share, Reverse((site.missing_s.to_bits(), others)), site.site.clone())
         });
         self
     }
@@ -150,7 +153,12 @@ impl RecordingReport {
     /// Whether all is known to be recorded, and no drill failed.
     pub fn is_well(&self) -> bool {
         let is_well = |site: &ReportedSite| site.is_complete() && site.failed_drills() == 0;
-        self.sites.iter().all(is_well) && !self.drills_incomplete
+        let has_site = self.sites.is_empty() || self.in_service().next().is_some();
+        has_site && self.in_service().all(is_well) && !self.drills_incomplete
+    }
+
+    fn in_service(&self) -> impl Iterator<Item = &ReportedSite> {
+        self.sites.iter().filter(|site| !site.out_of_service)
     }
 }
 
@@ -161,6 +169,7 @@ impl ReportedSite {
             site,
             name: None,
             camera_names: BTreeMap::new(),
+            out_of_service: false,
             cameras: 0,
             recorded_share: None,
             recorded_s: 0.0,

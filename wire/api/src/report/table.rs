@@ -40,6 +40,7 @@ impl RecordingReport {
     fn row(&self, site: &ReportedSite, separator: Separator) -> [String; COLUMNS.len()] {
         let notes = [
             self.revoked.contains(&site.site).then_some("revoked"),
+            site.out_of_service.then_some("not in service"),
             self.drills_incomplete.then_some("drills may be missing"),
         ];
         let if_known = |value: Option<f64>| value.map(|value| separator.number(value, 2)).unwrap_or_default();

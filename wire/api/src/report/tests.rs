@@ -63,3 +63,13 @@ fn the_csv_has_a_row_for_each_site_and_names_stay_text() {
         ]
     );
 }
+
+#[test]
+fn a_shop_that_had_not_opened_lacks_nothing() {
+    let later = ReportedSite { out_of_service: true, ..site("later", [0.0; 3]) };
+    let both = report(vec![later.clone(), site("open", [100.0, 0.0, 0.0])]);
+    assert_eq!((both.is_well(), both.headline().as_str()), (true, "everything was recorded at 1 site"));
+    assert_eq!(both.sites[1].describe_share(), "not in service");
+    let alone = report(vec![later]);
+    assert_eq!((alone.is_well(), alone.headline().as_str()), (false, "no site was in service"));
+}

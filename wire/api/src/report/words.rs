@@ -13,9 +13,9 @@ const NAMES_MAX: usize = 3;
 impl RecordingReport {
     /// `2 of 200 sites with gaps, 1 drill failed`.
     pub fn headline(&self) -> String {
-        let sites = count(self.sites.len(), "site");
+        let sites = count(self.in_service().count(), "site");
         let part = |is: fn(&ReportedSite) -> bool, what: &str| {
-            let number = self.sites.iter().filter(|site| is(site)).count();
+            let number = self.in_service().filter(|site| is(site)).count();
             (number > 0).then(|| format!("{number} of {sites} {what}"))
         };
         let failed: usize = self.sites.iter().map(ReportedSite::failed_drills).sum();
@@ -29,6 +29,7 @@ impl RecordingReport {
         match (troubles.is_empty(), self.sites.is_empty()) {
             (false, _) => troubles.join(", "),
             (true, true) => "there are no sites".to_owned(),
+            (true, false) if self.in_service().next().is_none() => "no site was in service".to_owned(),
             (true, false) => format!("everything was recorded at {sites}"),
         }
     }
@@ -71,6 +72,7 @@ impl ReportedSite {
             (Some(percent), false) => format!("{percent:.2}%"),
             (Some(percent), true) => format!("at least {percent:.2}%"),
             (None, true) => "not known".to_owned(),
+            (None, false) if self.out_of_service => "not in service".to_owned(),
             (None, false) => "no footage".to_owned(),
         }
     }

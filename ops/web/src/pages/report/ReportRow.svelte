@@ -11,7 +11,9 @@
 
   let { site, from, to }: { site: Schemas['ReportedSite']; from: number; to: number } = $props();
 
-  const shape = $derived(site.missing_s ? 'loses' : site.unknown_s || !site.recorded_s ? 'unknown' : 'plain');
+  const shape = $derived(
+    site.missing_s ? 'loses' : site.unknown_s || !(site.recorded_s || site.out_of_service) ? 'unknown' : 'plain',
+  );
   const gaps = $derived([...site.gaps, ...site.unknown]);
   const time = (us: number) => formatInstant(us, fleet.zone(site.site));
   const alone = $derived(href('/report', { site: site.site, from, to }));

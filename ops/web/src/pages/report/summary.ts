@@ -1,12 +1,15 @@
 import type { Schemas } from '../../lib/api';
 import { report as texts } from './texts';
 
-type Figures = Pick<Schemas['ReportedSite'], 'recorded_share' | 'recorded_s' | 'missing_s' | 'unknown_s'>;
+type Figures = Pick<Schemas['ReportedSite'], 'recorded_share' | 'recorded_s' | 'missing_s' | 'unknown_s'> & {
+  out_of_service?: boolean;
+};
 
 /** Rounded down, so that 100% means all. */
 export const percent = (share: number) => `${(Math.floor(share * 10_000) / 100).toFixed(2)}%`;
 
-export function describeShare({ recorded_share, recorded_s, missing_s, unknown_s }: Figures): string {
+export function describeShare({ recorded_share, recorded_s, missing_s, unknown_s, out_of_service }: Figures): string {
+  if (out_of_service) return texts.notInService;
   if (!recorded_s && !missing_s) return unknown_s ? texts.notKnown : texts.noFootage;
   const share = percent(recorded_share ?? 0);
   return unknown_s ? texts.atLeast(share) : share;
@@ -20,7 +23,8 @@ export function describeAnyStream(site: Figures & { recorded_instead_s?: number 
 }
 
 /** What there is to say, the worst first. Never empty. */
-export function findings(sites: (Figures & { drills: { ok?: boolean | null }[] })[], revoked: string[]): string[] {
+export function findings(listed: (Figures & { drills: { ok?: boolean | null }[] })[], revoked: string[]): string[] {
+  const sites = listed.filter((site) => !site.out_of_service);
   const part = (is: (site: Figures) => boolean, say: (n: number, all: number) => string) => {
     const { length } = sites.filter(is);
     return length ? [say(length, sites.length)] : [];
