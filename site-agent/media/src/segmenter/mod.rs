@@ -253,6 +253,14 @@ impl Segmenter {
         }
     }
 
+    /// There are no frames for the time between the last one and the next. The open segment ends with its last frame, so that this
+    /// time is in no segment.
+    pub fn hole(&mut self) {
+        if let Some(segment) = &mut self.open {
+            segment.ends_at_hole = true;
+        }
+    }
+
     /// Closes the open fragment and segment, at the end of a connection or of recording. Frames are dropped
     /// until the next keyframe.
     pub fn cut(&mut self) -> Vec<SegmenterOutput> {
@@ -301,6 +309,12 @@ impl Segmenter {
     fn make_room(&mut self, frame: &VideoFrame, time: i64, clock_was_set: bool) -> Vec<SegmenterOutput> {
         let Some(segment) = &self.open else { return Vec::new() };
         let Some(fragment) = &segment.fragment else { return Vec::new() };
+        if segment.ends_at_hole {
+            // The last picture stands until the next, since sound may have gone on meanwhile.
+            let is_bridged = self.tracks.as_ref().is_some_and(|(_, audio)| audio.is_some());
+            let end = fragment.last_arrival().filter(|_| is_bridged).map(|arrival| (time, arrival));
+            return self.close_segment(end);
+        }
         let next = Some((time, frame.arrival.wall));
         // A fragment for each JPEG would take a sync for each.
         let begins_group =

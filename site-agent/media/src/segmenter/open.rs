@@ -28,6 +28,8 @@ pub(super) struct OpenSegment {
     /// The intended duration.
     pub(super) target: Duration,
     pub(super) fragment: Option<OpenFragment>,
+    /// See [`super::Segmenter::hole`].
+    pub(super) ends_at_hole: bool,
     /// See [`super::Segmenter::set_clock_offset`].
     pub(super) clock_offset_us: Option<i64>,
     pub(super) other_device: Option<Box<OtherDevice>>,
@@ -53,6 +55,7 @@ impl OpenSegment {
             began,
             target,
             fragment: None,
+            ends_at_hole: false,
             clock_offset_us: None,
             other_device: None,
             codec: video.codec,
@@ -181,6 +184,11 @@ impl OpenFragment {
     /// Media time and arrival of the first frame.
     pub(super) fn began(&self) -> Option<(i64, ArrivalTime)> {
         self.video.first().map(|(frame, time)| (*time, frame.arrival))
+    }
+
+    /// When its last video frame arrived.
+    pub(super) fn last_arrival(&self) -> Option<UnixMicros> {
+        self.video.last().map(|(frame, _)| frame.arrival.wall)
     }
 
     pub(super) fn bytes(&self) -> usize {

@@ -98,8 +98,10 @@ pub enum CameraEvent {
     FramesLost {
         detail: String,
     },
-    /// The site's line has cost a standby the time between the last frame and the next keyframe.
-    Skipped(LineFault),
+    /// There are no frames for the time between the last one and the next, which becomes a gap.
+    Skipped {
+        detail: &'static str,
+    },
     /// From now on the pictures count as another device's than the camera's, or no longer.
     Device {
         other: Option<OtherDevice>,

@@ -322,7 +322,7 @@ impl Receiver<'_> {
         self.frames_lost = true;
         self.note_fault(skip.fault.detail());
         self.send(match skip.is_gap {
-            true => CameraEvent::Skipped(skip.fault),
+            true => CameraEvent::Skipped { detail: skip.fault.detail() },
             false => CameraEvent::FramesLost { detail: skip.fault.detail().to_owned() },
         })
         .await;

@@ -134,7 +134,7 @@ fn data_bytes(event: &CameraEvent) -> usize {
         CameraEvent::Metadata { body, .. } => body.len(),
         CameraEvent::Connected { .. }
         | CameraEvent::FramesLost { .. }
-        | CameraEvent::Skipped(_)
+        | CameraEvent::Skipped { .. }
         | CameraEvent::Device { .. }
         | CameraEvent::Down { .. } => 0,
     }

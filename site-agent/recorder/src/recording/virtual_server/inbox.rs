@@ -48,6 +48,12 @@ impl Inbox {
         Self { events, waker, next_tick: clock::now(), keyframes_us: (0, 0) }
     }
 
+    /// Brings the next tick forward to this time since boot.
+    pub(super) fn tick_by(&mut self, boot_us: u64) {
+        let wait = Duration::from_micros(boot_us.saturating_sub(clock::boot_us()));
+        self.next_tick = self.next_tick.min(clock::now() + wait);
+    }
+
     /// Blocks. No frame but a keyframe is needed before `needed_boot_us`. `None` once the camera's task has ended.
     pub(super) fn next(&mut self, needed_boot_us: u64) -> Option<Input> {
         loop {

@@ -5,6 +5,7 @@
 //! times; `clock` handles adjustments of the clock.
 
 mod clock;
+mod holes;
 mod play_check;
 mod preview;
 mod writing;
@@ -22,6 +23,7 @@ use wire::entry::ENTRY_BYTES_MAX;
 use wire::proto::{GapCause, RecordingState};
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 
+use self::holes::HoleFinder;
 use self::play_check::PlayCheck;
 use self::preview::Previewer;
 use self::writing::OpenFile;
@@ -114,6 +116,7 @@ impl RecorderState {
 
 pub(super) struct Recorder {
     context: RecorderContext,
+    holes: HoleFinder,
     segmenter: Segmenter,
     open: Option<OpenFile>,
     /// A segment that was closed because parameters changed. Its end isn't final until the next frame arrives.
@@ -126,6 +129,8 @@ pub(super) struct Recorder {
     /// This boot, until a segment is recorded by a clock that has been compared with the hub's.
     unchecked_boot: Option<u64>,
     cause: (GapCause, String),
+    /// The cause of the gap after the open segment, if that ends at a hole.
+    hole_cause: Option<(GapCause, String)>,
     previous_stop: Option<StopReason>,
     next_segment: SegmentNumber,
     /// The last disk error.
@@ -149,6 +154,7 @@ impl Recorder {
         Self {
             unchecked_boot: wire::clock::setting::unchecked_boot().filter(|_| !context.is_standby),
             context,
+            holes: HoleFinder::default(),
             segmenter,
             open: None,
             closing: None,
@@ -157,6 +163,7 @@ impl Recorder {
             covered: state.covered,
             clock: state.clock,
             cause: (GapCause::Starting, "connecting".to_owned()),
+            hole_cause: None,
             previous_stop: state.previous_stop,
             next_segment: state.number,
             disk_error: (GapCause::DiskFailed, "the segment could not be written".to_owned()),
@@ -191,7 +198,11 @@ impl Recorder {
                 Input::Camera(event) => self.handle_camera_event(event),
                 Input::Tick => self.handle_tick(arrival_now()),
             }
+            if let Some(due_us) = self.holes.due_boot_us() {
+                inbox.tick_by(due_us);
+            }
         }
+        self.record_held_events();
         let covered = self.covered;
         self.finish_segment();
         let now = arrival_now();
@@ -218,6 +229,7 @@ impl Recorder {
     /// Closes the segment with the last frame that a head start had memory for. The time until the new session's first keyframe
     /// becomes a gap.
     fn end_head_start(&mut self) {
+        self.record_held_events();
         self.finish_segment();
         self.unrecorded_since_us = None;
         // The new session says for itself whether it reaches another device.
@@ -243,6 +255,14 @@ impl Recorder {
     }
 
     fn handle_camera_event(&mut self, event: CameraEvent) {
+        self.holes.push(event).into_iter().for_each(|event| self.record(event));
+    }
+
+    fn record_held_events(&mut self) {
+        self.holes.release().into_iter().for_each(|event| self.record(event));
+    }
+
+    fn record(&mut self, event: CameraEvent) {
         match event {
             CameraEvent::Connected { video, audio, new_session, source } => {
                 let codecs = video.rfc6381.clone();
@@ -293,9 +313,14 @@ impl Recorder {
                 self.segmenter.frames_lost();
                 self.context.status.lock().holes += 1;
             }
-            CameraEvent::Skipped(fault) => {
-                self.finish_segment();
-                self.cause = (GapCause::LostPackets, fault.detail().to_owned());
+            CameraEvent::Skipped { detail } => {
+                self.finish_closing(None);
+                let cause = (GapCause::LostPackets, detail.to_owned());
+                match self.segmenter.open_segment() {
+                    Some(_) => self.hole_cause = Some(cause),
+                    None => self.cause = cause,
+                }
+                self.segmenter.hole();
                 self.context.status.lock().skips += 1;
             }
             CameraEvent::Device { other, is_of_session } => {
@@ -362,7 +387,11 @@ impl Recorder {
     }
 
     fn handle_tick(&mut self, now: ArrivalTime) {
-        self.note_silence(now);
+        match self.holes.due_boot_us() {
+            Some(due_us) if now.boot_us < due_us => return,
+            Some(_) => self.record_held_events(),
+            None => self.note_silence(now),
+        }
         let line = self.states.handle_tick(wire::clock::now());
         self.log_state(line);
         if self.segmenter.open_segment().is_some() || self.closing.is_some() {

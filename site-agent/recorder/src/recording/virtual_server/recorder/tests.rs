@@ -215,3 +215,128 @@ fn a_head_start_that_ran_out_of_memory_is_followed_by_a_gap_until_the_next_keyfr
         [(0, 10, None), (10, 20, None), (20, 24, None), (24, 70, Some(GapCause::HandOver)), (70, 80, None)]
     );
 }
+
+/// A camera with a keyframe at each full second of its timestamps. Times are in milliseconds.
+struct Scene {
+    archive: Archive,
+    recorder: Recorder,
+    frames: u32,
+    _dir: tempfile::TempDir,
+}
+
+impl Scene {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let (archive, recorder) = recorder(dir.path(), Self::at(0));
+        let mut scene = Self { archive, recorder, frames: 0, _dir: dir };
+        scene.connect();
+        scene
+    }
+
+    fn at(ms: i64) -> ArrivalTime {
+        ArrivalTime { wall: UnixMicros(1_750_000_000 * S + ms * 1000), boot_us: ms.unsigned_abs() * 1000 }
+    }
+
+    fn connect(&mut self) {
+        let sample_entry = Bytes::from_static(b"\0\0\0\x08avc1");
+        let video = VideoTrack {
+            codec: VideoCodec::H264,
+            sample_entry,
+            rfc6381: "avc1".into(),
+            width: 16,
+            height: 16,
+        };
+        let connected = CameraEvent::Connected { video, audio: None, new_session: true, source: None };
+        self.recorder.handle_camera_event(connected);
+    }
+
+    /// Sends a frame for every `step` of `taken`. `timing` returns its timestamp and arrival.
+    fn send(&mut self, taken: std::ops::Range<i64>, step: usize, timing: impl Fn(i64) -> (i64, i64)) {
+        for (stamp, arrived) in taken.step_by(step).map(timing) {
+            let key = stamp % 1000 == 0;
+            let data = Bytes::from(vec![0, 0, 0, 2, if key { 0x65 } else { 0x41 }, 0]);
+            let arrival = Self::at(arrived);
+            let frame = VideoFrame { pts_90k: stamp * 90, rtp: 0, key, data, arrival, sender_report: None };
+            self.recorder.handle_camera_event(CameraEvent::Video(frame));
+            self.frames += 1;
+        }
+    }
+
+    fn send_live(&mut self, taken: std::ops::Range<i64>, step: usize) {
+        self.send(taken, step, |ms| (ms, ms));
+    }
+
+    fn lose_packets(&mut self) {
+        self.recorder.handle_camera_event(CameraEvent::FramesLost { detail: String::new() });
+    }
+
+    fn entered_gaps(&self) -> Vec<(i64, i64, GapCause)> {
+        let ms = |us: i64| (us - Self::at(0).wall.0) / 1000;
+        let entries = self.archive.entries(&ledger(1), 0..999).unwrap();
+        Vec::from_iter(entries.iter().filter_map(|entry| match entry.kind()? {
+            Kind::Gap(gap) => Some((ms(gap.start_us), ms(gap.end_us), gap.cause())),
+            _ => None,
+        }))
+    }
+
+    /// Ends the recording, checks that it has every frame, and returns its gaps.
+    fn gaps(mut self) -> Vec<(i64, i64, GapCause)> {
+        self.recorder.record_held_events();
+        self.recorder.finish_segment();
+        let entries = self.archive.entries(&ledger(1), 0..999).unwrap();
+        let fragments = entries.iter().filter_map(|entry| entry.segment()).flat_map(|one| &one.fragments);
+        assert_eq!(fragments.map(|fragment| fragment.video_frames).sum::<u32>(), self.frames);
+        self.entered_gaps()
+    }
+}
+
+#[test]
+fn a_hole_becomes_a_gap_whatever_packets_and_timestamps_say() {
+    for (has_loss, jump_ms) in [(true, 0), (false, 0), (false, 7_000_000), (false, -7_000_000)] {
+        let mut scene = Scene::new();
+        scene.send_live(0..2500, 100);
+        for start in [10_000, 20_000] {
+            if has_loss {
+                scene.lose_packets();
+            }
+            scene.send(start..start + 2500, 100, |ms| (ms + jump_ms * start / 10_000, ms));
+        }
+        let expected = [(2400, 10_000, GapCause::LostPackets), (12_400, 20_000, GapCause::LostPackets)];
+        assert_eq!(scene.gaps(), expected, "loss: {has_loss}, jump: {jump_ms} ms");
+    }
+}
+
+#[test]
+fn a_stall_is_a_gap_only_as_far_as_frames_are_missing() {
+    for (waiting_until, expected) in [(10_000, None), (4500, Some((4400, 10_000, GapCause::LostPackets)))] {
+        let mut scene = Scene::new();
+        scene.send_live(0..2500, 100);
+        scene.send(2500..waiting_until, 100, |ms| (ms, 9990));
+        scene.send_live(10_000..12_000, 100);
+        assert_eq!(scene.gaps(), Vec::from_iter(expected));
+    }
+}
+
+#[test]
+fn a_camera_that_slows_down_has_no_gap() {
+    for step in [1000, 3000, 9000] {
+        let mut scene = Scene::new();
+        scene.send_live(0..2000, 100);
+        scene.send_live(2000..47_000, step);
+        scene.lose_packets();
+        scene.send_live(47_000..49_000, 100);
+        assert_eq!(scene.gaps(), [], "a frame in {step} ms");
+    }
+}
+
+#[test]
+fn the_first_slow_frame_waits_only_a_part_of_its_step() {
+    let mut scene = Scene::new();
+    scene.send_live(0..2100, 100);
+    scene.send_live(5000..5001, 1);
+    let mut written_at = |ms| {
+        scene.recorder.handle_tick(Scene::at(ms));
+        scene.recorder.context.status.lock().frames
+    };
+    assert_eq!([written_at(5700), written_at(5750)], [20, 21]);
+}

@@ -133,7 +133,7 @@ impl Recorder {
     pub(super) fn enter_segment(&mut self, segment: proto::Segment) {
         let number = SegmentNumber(segment.number);
         self.enter_gap(UnixMicros(segment.start_us));
-        self.cause = (GapCause::CameraDown, "no frames".to_owned());
+        self.cause = self.hole_cause.take().unwrap_or_else(|| (GapCause::CameraDown, "no frames".to_owned()));
         let Some(open) = self.open.take() else {
             self.cause = self.disk_error.clone();
             return;
