@@ -340,3 +340,16 @@ fn the_first_slow_frame_waits_only_a_part_of_its_step() {
     };
     assert_eq!([written_at(5700), written_at(5750)], [20, 21]);
 }
+
+#[test]
+fn a_gap_is_entered_to_its_end_with_the_first_frame_after_it() {
+    let mut scene = Scene::new();
+    scene.send_live(0..1100, 100);
+    let cause = GapCause::CameraDown;
+    let down = CameraEvent::Down { cause, problem: CameraFailureKind::Down, detail: String::new() };
+    scene.recorder.handle_camera_event(down);
+    scene.recorder.handle_tick(Scene::at(61_000));
+    scene.connect();
+    scene.send_live(91_000..91_001, 1);
+    assert_eq!(scene.entered_gaps(), [(1000, 61_000, cause), (61_000, 91_000, cause)]);
+}

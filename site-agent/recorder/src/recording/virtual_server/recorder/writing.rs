@@ -41,6 +41,9 @@ impl Recorder {
             self.follow_clock(part.first_arrival);
             self.next_segment = SegmentNumber(part.segment.0 + 1);
             self.open = self.create(part.segment);
+            if self.open.is_some() {
+                self.enter_gap(part.first_arrival.wall);
+            }
         }
         let written = self.write(&part);
         let durable = written.is_some();
@@ -132,6 +135,7 @@ impl Recorder {
 
     pub(super) fn enter_segment(&mut self, segment: proto::Segment) {
         let number = SegmentNumber(segment.number);
+        // The disk may have refused this gap when the segment began.
         self.enter_gap(UnixMicros(segment.start_us));
         self.cause = self.hole_cause.take().unwrap_or_else(|| (GapCause::CameraDown, "no frames".to_owned()));
         let Some(open) = self.open.take() else {
