@@ -1,7 +1,7 @@
 //! Passes parts on while they are recorded, in memory: to the connection to the hub, and to viewers.
 //!
 //! The parts of each stream's open segment are kept, so that a new subscriber starts with the header and
-//! the latest keyframe. A stream can have two recorders at the same time (its own and a standby), each with
+//! the latest keyframe, even if that is in an earlier segment. A stream can have two recorders at the same time (its own and a standby), each with
 //! its own open segment. Queues are limited: a slow subscriber loses parts and receives an error
 //! ([`RecvError::Lagged`]), but recording never waits. Fragments before the latest keyframe leave the memory
 //! if they can be read from the segment's file. A viewer never starts with fragments from before a silence of
@@ -37,6 +37,8 @@ const SILENT_AFTER: Duration = Duration::from_secs(4);
 const FRAGMENT_MAX: Duration = Duration::from_secs(10);
 /// Larger open segments aren't kept: a new subscriber waits for the next one.
 const OPEN_BYTES_MAX: usize = 64 << 20;
+/// The fragments since a keyframe outlast their segment if they cover this much time, since the next segment may continue them.
+const LEAD_IN_MIN: Duration = Duration::from_secs(media::KEYFRAME_PATIENCE.as_secs() / 2);
 /// The number of recorders per stream. There are two while a standby is active, and more after restarts.
 const RECORDERS_MAX: usize = 8;
 
@@ -58,6 +60,8 @@ pub struct LivePart {
     pub end: UnixMicros,
     /// Does it begin with a keyframe?
     pub key: bool,
+    /// See [`media::SegmentPart::continues`]. It is only known where the part was recorded, and false at a hub.
+    pub continues: bool,
     /// When its first frame arrived (at a site) or when it was synced (at a hub), by the monotonic clock. For a part that
     /// the site couldn't write, when that became clear.
     pub since: Instant,
@@ -112,9 +116,19 @@ struct Open {
     segment: SegmentNumber,
     parts: Vec<KeptPart>,
     bytes: usize,
+    /// What viewers need of earlier segments, until this one has a keyframe.
+    lead_in: Option<LeadIn>,
     /// The segment was too large: nothing more of it is kept.
     dropped: bool,
     heard: Instant,
+}
+
+/// The fragments of closed segments from the latest keyframe on.
+#[derive(Debug)]
+struct LeadIn {
+    header: Bytes,
+    fragments: Vec<Arc<LivePart>>,
+    bytes: usize,
 }
 
 /// The open segments of all streams.
@@ -167,12 +181,18 @@ impl LiveSegments {
         let _ = self.tap.send(part);
     }
 
-    /// The segment is complete and doesn't have to be kept any more.
+    /// The segment is complete. Only what viewers of the next one may need is kept.
     pub fn closed(&self, site: &SiteId, ledger: &LedgerId, segment: SegmentNumber) {
         let (mut feeds, stream) = (self.open.lock(), (site.clone(), ledger.stream.clone()));
         if feeds.of.contains_key(&stream) {
-            let is_other = |open: &Open| open.ledger != *ledger || open.segment != segment;
-            let feed = feeds.change(stream.clone(), |feed| feed.open.retain(is_other));
+            let stays = |open: &mut Open| {
+                if open.ledger != *ledger || open.segment != segment {
+                    return true;
+                }
+                open.close();
+                open.lead_in.is_some()
+            };
+            let feed = feeds.change(stream.clone(), |feed| feed.open.retain_mut(stays));
             if feed.open.is_empty() && feed.followers.receiver_count() == 0 {
                 feeds.of.remove(&stream);
             }
@@ -250,25 +270,56 @@ impl Feeds {
 
 impl Open {
     fn kept(&self) -> usize {
-        if self.dropped { 0 } else { self.bytes }
+        if self.dropped { 0 } else { self.bytes + self.lead_in.as_ref().map_or(0, |lead_in| lead_in.bytes) }
+    }
+
+    /// Forgets the segment's parts, except those that belong to the next one's lead-in.
+    fn close(&mut self) {
+        let mut parts = std::mem::take(&mut self.parts).into_iter().filter_map(|kept| kept.in_memory());
+        self.bytes = 0;
+        let Some(header) = parts.next() else { return };
+        let mut fragments = self.lead_in.take().map(|lead_in| lead_in.fragments).unwrap_or_default();
+        fragments.extend(parts);
+        fragments.drain(..fragments.iter().rposition(|part| part.key).unwrap_or(fragments.len()));
+        let length = fragments.first().zip(fragments.last()).map(|(first, last)| last.end.since(first.start));
+        if header.part == 0 && length >= Some(LEAD_IN_MIN) {
+            let bytes = fragments.iter().map(|part| part.data.len()).sum();
+            self.lead_in = Some(LeadIn { header: header.data.clone(), fragments, bytes });
+        }
+    }
+
+    /// Returns the lead-in for the segment that begins with this part, if that may continue this one.
+    fn into_lead_in_for(mut self, first: &LivePart) -> Option<LeadIn> {
+        self.close();
+        let is_next = self.segment.0.checked_add(1) == Some(first.segment.0);
+        self.lead_in.filter(|lead_in| is_next && lead_in.header == first.data)
     }
 
     /// The header, and the fragments in memory that lead up to `now` without a silence.
     fn for_viewers(&self, now: Instant) -> Vec<Arc<LivePart>> {
-        let parts = || self.parts.iter().map(KeptPart::description);
+        if self.parts.is_empty() {
+            return Vec::new();
+        }
+        let lead_in = self.lead_in.as_ref().map_or(&[][..], |lead_in| &lead_in.fragments);
+        let parts = || lead_in.iter().map(|part| &**part).chain(self.parts.iter().map(KeptPart::description));
         let lengths = parts().filter(|part| part.part > 0).map(|part| part.end.since(part.start));
         // At a site, a part is dated by its first frame, and the next one is there only after its last.
         let patience = lengths.max().unwrap_or_default().min(FRAGMENT_MAX) * 2 + SILENT_AFTER;
         let mut next = now;
         let is_live = |part: &&LivePart| std::mem::replace(&mut next, part.since) <= part.since + patience;
-        let first_live = self.parts.len() - parts().rev().take_while(is_live).count();
+        let first_live = parts().count() - parts().rev().take_while(is_live).count();
+        let all = lead_in.iter().cloned().map(Some).chain(self.parts.iter().map(KeptPart::in_memory));
         let wanted =
-            self.parts.iter().enumerate().filter(|(at, kept)| *at >= first_live || kept.part.part == 0);
-        wanted.filter_map(|(_, kept)| kept.in_memory()).collect()
+            all.enumerate().filter_map(|(at, part)| part.filter(|part| at >= first_live || part.part == 0));
+        let mut wanted = Vec::from_iter(wanted);
+        // The header comes before the lead-in, for which it is valid too.
+        wanted.sort_by_key(|part| part.part > 0);
+        wanted
     }
 
     fn drop_parts(&mut self) {
         self.parts = Vec::new();
+        self.lead_in = None;
         self.dropped = true;
     }
 }
@@ -289,7 +340,8 @@ impl Feed {
     fn take(&mut self, kept: KeptPart) {
         let part = &kept.part;
         let at = self.open.iter().position(|open| open.ledger == part.ledger);
-        let known = at.map(|at| self.open.remove(at)).filter(|open| open.segment == part.segment);
+        let mut before = at.map(|at| self.open.remove(at));
+        let known = before.take_if(|open| open.segment == part.segment);
         let now = part.since;
         self.open.retain(|open| now.saturating_duration_since(open.heard) < GONE_AFTER);
         let mut open = known.unwrap_or_else(|| Open {
@@ -297,6 +349,7 @@ impl Feed {
             segment: part.segment,
             parts: Vec::new(),
             bytes: 0,
+            lead_in: before.and_then(|open| open.into_lead_in_for(part)),
             dropped: false,
             heard: now,
         });
@@ -304,6 +357,9 @@ impl Feed {
         open.bytes += part.data.len();
         if open.bytes > OPEN_BYTES_MAX {
             open.drop_parts();
+        }
+        if part.key || open.kept() > OPEN_BYTES_MAX {
+            open.lead_in = None;
         }
         if part.key {
             open.parts.iter_mut().for_each(KeptPart::leave_memory);
@@ -335,6 +391,7 @@ mod tests {
             start: UnixMicros(0),
             end: UnixMicros(1),
             key: true,
+            continues: false,
             since: wire::clock::now(),
         }
     }
@@ -392,6 +449,34 @@ mod tests {
         assert_eq!(given_after(1, 1, 4), [0, 1], "a hiccup is no silence");
         assert_eq!(given_after(2, 4, 74), [0]);
         assert_eq!(given_after(3, 75, 76), [0, 3]);
+    }
+
+    #[test]
+    fn a_viewer_starts_at_a_keyframe_of_an_earlier_segment() {
+        let live = LiveSegments::default();
+        let one = part("shop-1", "till-1/main", 0, 10);
+        let publish = |segment, part, key| {
+            let end = UnixMicros(30_000_000);
+            live.publish(LivePart { segment: SegmentNumber(segment), part, key, end, ..one.clone() });
+        };
+        let given = || {
+            Vec::from_iter(
+                live.open(&one.site, &one.ledger.stream).iter().map(|part| (part.segment.0, part.part)),
+            )
+        };
+        for segment in 0..3 {
+            publish(segment, 0, false);
+            publish(segment, 1, segment == 0);
+            // A hub may get the next header before the entry.
+            if segment == 0 {
+                live.closed(&one.site, &one.ledger, SegmentNumber(0));
+            }
+        }
+        assert_eq!(given(), [(2, 0), (0, 1), (1, 1), (2, 1)]);
+        assert_eq!(live.tap().0.len(), 2, "only the open segment is sent to the hub");
+        publish(2, 2, true);
+        assert_eq!(given(), [(2, 0), (2, 1), (2, 2)]);
+        assert_eq!(live.open.lock().kept_by_all, 30);
     }
 
     #[test]

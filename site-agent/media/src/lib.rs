@@ -12,6 +12,7 @@ mod fragment;
 pub mod frame;
 mod header;
 mod index;
+pub mod lead_in;
 pub mod masked_copy;
 pub mod nal;
 pub mod pictures;
@@ -34,8 +35,8 @@ pub use index::SegmentIndex;
 pub use sample::{Sample, samples_hash};
 pub use sample_entry::aac_sample_entry;
 pub use segmenter::{
-    FRAGMENT_BYTES_MAX, FRAGMENTS_MAX, FRAME_BYTES_MAX, SegmentPart, Segmenter, SegmenterConfig,
-    SegmenterOutput,
+    FRAGMENT_BYTES_MAX, FRAGMENTS_MAX, FRAME_BYTES_MAX, KEYFRAME_PATIENCE, SegmentPart, Segmenter,
+    SegmenterConfig, SegmenterOutput,
 };
 
 /// Ticks per second of every video track, and of the ledger's media timeline.

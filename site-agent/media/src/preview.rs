@@ -87,6 +87,8 @@ fn are_too_many(video: &[Sample], audio: &[Sample]) -> bool {
 pub struct FrameCursor {
     /// The fragment that is due, and how many of its frames have passed.
     next: Option<((SegmentNumber, u32), usize)>,
+    /// The media time at which the last frame that has passed ends.
+    end_90k: Option<i64>,
     /// The last sound that has passed. Its times are only comparable within a segment.
     heard: Option<(SegmentNumber, i64)>,
 }
@@ -98,6 +100,12 @@ impl FrameCursor {
         let passed = match self.next {
             Some((due, passed)) if position == due => passed,
             Some((due, _)) if position < due => return None,
+            // A segment may continue the one before it without a keyframe.
+            Some((_, 0))
+                if frames.part == 1 && frames.video.first().map(|first| first.dts) == self.end_90k =>
+            {
+                0
+            }
             // After a missed fragment, decoding can only continue at a keyframe.
             _ => frames.video.first()?.key.then_some(0)?,
         };
@@ -106,6 +114,8 @@ impl FrameCursor {
             true => ((frames.segment, frames.part.saturating_add(1)), 0),
             false => (position, passed.saturating_add(new.len())),
         });
+        self.end_90k =
+            frames.video.last().map(|last| last.dts.saturating_add(last.duration.into())).or(self.end_90k);
         (!new.is_empty()).then(|| FragmentPreview {
             first_frame: passed,
             video: new.to_vec(),
@@ -177,6 +187,17 @@ mod tests {
     #[test]
     fn after_missed_frames_it_waits_for_a_keyframe() {
         assert_eq!(merged(&[(1, "yz."), (2, "Ab"), (3, "fg."), (4, "Hi.")]), ["Ab", "Hi"]);
+    }
+
+    #[test]
+    fn a_segment_without_a_keyframe_passes_only_if_it_continues_the_last_frame() {
+        for (dts, passes) in [(2, true), (3, false)] {
+            let mut cursor = FrameCursor::default();
+            cursor.advance(&preview(1, "Ab."));
+            let mut next = FragmentPreview { segment: SegmentNumber(1), ..preview(1, "c") };
+            next.video[0].dts = dts;
+            assert_eq!(cursor.advance(&next).is_some(), passes);
+        }
     }
 
     fn with_sound(frames: FragmentPreview, times: std::ops::Range<i64>) -> FragmentPreview {

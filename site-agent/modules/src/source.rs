@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use archive::live::{LivePart, LiveSegments, RecvError};
 use media::VideoTrack;
-use media::read::{Header, parse_fragment};
+use media::read::{Header, ParsedFragment, parse_fragment};
 use tokio::sync::broadcast;
 use wire::{LedgerId, SegmentNumber, SiteId};
 
@@ -16,7 +16,8 @@ pub(crate) struct Source {
     ledger: LedgerId,
     parts: broadcast::Receiver<Arc<LivePart>>,
     track: Option<(SegmentNumber, VideoTrack)>,
-    last: Option<(SegmentNumber, u32)>,
+    /// The media time at which the last fragment ends.
+    end_90k: Option<i64>,
     /// Taken, and given back unused. They come first.
     pub(crate) unused: VecDeque<Fragment>,
 }
@@ -25,7 +26,7 @@ impl Source {
     /// Leaves out what is recorded already, since an earlier process of the module may have seen it.
     pub(crate) fn new(live: Arc<LiveSegments>, site: &SiteId, ledger: LedgerId) -> Self {
         let (_, parts) = live.follow(site, &ledger.stream);
-        Self { live, ledger, parts, track: None, last: None, unused: VecDeque::new() }
+        Self { live, ledger, parts, track: None, end_90k: None, unused: VecDeque::new() }
     }
 
     /// Cancel safe.
@@ -60,8 +61,10 @@ impl Source {
             };
             self.track = track_of(open.iter().find(is_header)?);
         }
-        let (track, samples) = (self.track.clone()?.1, parse_fragment(&part.data).ok()?.video);
-        let follows = self.last.replace((part.segment, part.part)) == Some((part.segment, part.part - 1));
+        let track = self.track.clone()?.1;
+        let ParsedFragment { info, video: samples, .. } = parse_fragment(&part.data).ok()?;
+        let end_90k = info.decode_time_90k.saturating_add(info.duration_90k.into());
+        let follows = self.end_90k.replace(end_90k) == Some(info.decode_time_90k);
         Some(Fragment { track, start: part.start, samples, follows })
     }
 }

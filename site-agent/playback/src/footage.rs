@@ -1,12 +1,16 @@
 //! Where the footage of a stream is read.
 
+use std::convert::Infallible;
+
 use access::Sight;
 use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, SegmentReader};
+use media::lead_in::{Continuation, EarlierSegment};
 use timeline::others::{OtherArchives, OwnStream};
 use timeline::runs::SiteRunIndex;
 use timeline::{MisdatedFootage, Timeline, TimelineContext};
-use wire::{LedgerId, SegmentNumber, SiteId, StreamId, TimeRange, proto};
+use wire::entry::Entry;
+use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, TimeRange, proto};
 
 #[derive(Clone)]
 pub struct StreamFootage<'a> {
@@ -76,6 +80,39 @@ impl<'a> StreamFootage<'a> {
         number: SegmentNumber,
     ) -> archive::Result<Option<proto::Segment>> {
         Ok(self.others.segment(ledger, number)?.and_then(|other| other.entry.segment().cloned()))
+    }
+
+    /// Returns the beginning of a finished or unfinished segment, if that is no keyframe.
+    pub(crate) fn continuation(&self, ledger: &LedgerId, number: SegmentNumber) -> Option<Continuation> {
+        match self.readable(ledger, number) {
+            Some((_, entry)) => Continuation::of(ledger, &entry),
+            None => Continuation::of_fragment(&self.tails.read(ledger, number, 1)?),
+        }
+    }
+
+    /// Returns the segment that another one continues, if it can be read.
+    pub(crate) fn previous(&self, continuation: &Continuation) -> Option<EarlierSegment> {
+        let Ok(previous) =
+            continuation.previous(|ledger, number| Ok::<_, Infallible>(self.readable(ledger, number)));
+        previous
+    }
+
+    /// Returns a segment's lead-in, as far back as it can be read.
+    pub(crate) fn lead_in(&self, continuation: Continuation) -> Vec<EarlierSegment> {
+        let Ok(lead_in) =
+            continuation.lead_in(|ledger, number| Ok::<_, Infallible>(self.readable(ledger, number)));
+        lead_in
+    }
+
+    /// Returns the entry of a segment of this stream whose file is here or in another archive. An entry may name any ledger as the
+    /// one that it was recovered from, so those of others are refused.
+    fn readable(&self, ledger: &LedgerId, number: SegmentNumber) -> Option<(Seq, Entry)> {
+        let is_foreign = self.archive.map_ledger(ledger, |record| record.site != self.site.as_str());
+        if ledger.stream != *self.stream || is_foreign == Some(true) {
+            return None;
+        }
+        let elsewhere = || self.others.segment(ledger, number).ok()?.map(|other| (other.seq, other.entry));
+        self.archive.present_segment(ledger, number).ok()?.or_else(elsewhere)
     }
 
     pub(crate) fn reader(

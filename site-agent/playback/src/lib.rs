@@ -11,6 +11,8 @@ pub mod feed;
 pub mod ffmpeg;
 mod footage;
 pub mod hls;
+#[cfg(test)]
+mod lead_in_tests;
 pub mod live;
 pub mod masking;
 mod playlist;

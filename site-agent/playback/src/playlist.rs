@@ -26,6 +26,9 @@ pub(crate) struct File {
     /// Only of a card's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) time_error_us: Option<u32>,
+    /// Whether it begins without a keyframe.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) continues: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -157,7 +160,7 @@ impl Playlist {
             fragment.end > from || (reaches(times(fragment), from) && !is_listed)
         };
         let Some(first) = all.iter().position(is_new) else { return &[] };
-        if self.is_continued_by(recording.file, &all[first]) {
+        if self.follows(recording.file, &all[first], |before| before.last.duration_90k.into()) {
             return &all[first..];
         }
         let may_begin = |fragment: &Fragment| fragment.key && fragment.start >= published;
@@ -183,12 +186,18 @@ impl Playlist {
     }
 
     fn is_continued_by(&self, file: File, next: &Fragment) -> bool {
+        // A fragment that exceeds the target duration is listed shorter than it is.
+        self.follows(file, next, |before| before.duration_90k.min(before.last.duration_90k.into()))
+    }
+
+    /// Whether a fragment begins where the last listed one ends, if that lasts as long as `lasts_90k` says.
+    fn follows(&self, file: File, next: &Fragment, lasts_90k: impl Fn(&Segment) -> i64) -> bool {
         self.segments.last().is_some_and(|before| {
-            // A fragment that exceeds the target duration is listed shorter than it is.
-            let listed = before.duration_90k.min(before.last.duration_90k.into());
             before.cut_at.is_none()
-                && (before.file.origin, before.file.header_hash) == (file.origin, file.header_hash)
-                && next.decode_time_90k.abs_diff(before.last.decode_time_90k.saturating_add(listed))
+                // A segment that was salvaged or recovered has another origin than the one that it continues.
+                && (before.file.origin == file.origin || file.continues && !next.key)
+                && before.file.header_hash == file.header_hash
+                && next.decode_time_90k.abs_diff(before.last.decode_time_90k.saturating_add(lasts_90k(before)))
                     <= SEAM_90K
         })
     }
@@ -245,7 +254,14 @@ mod tests {
         };
         let (origin, number) = (OriginId([origin; 16]), SegmentNumber(0));
         Recording {
-            file: File { origin, number, header_hash: [0; 32], by_standby: false, time_error_us: None },
+            file: File {
+                origin,
+                number,
+                header_hash: [0; 32],
+                by_standby: false,
+                time_error_us: None,
+                continues: false,
+            },
             fragments: (start_s..).zip(pattern.chars()).map(fragment).collect(),
             shown: TimeRange::ALL,
             is_open: true,

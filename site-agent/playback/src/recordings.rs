@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use access::Sight;
+use media::lead_in::has_hole;
 use media::proof::{MIN_DURATION, fragment_times};
 use media::read::fragment_info;
 use timeline::coverage::{RecordingCompleteness, Span, SpanKind};
@@ -53,7 +54,8 @@ fn at_true_time(mut recording: Recording, misdated: &MisdatedFootage, room: Time
 }
 
 fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Result<Vec<Recording>> {
-    let (mut recordings, mut has_locked) = (Vec::new(), false);
+    let mut recordings: Vec<Recording> = Vec::new();
+    let mut has_locked = false;
     for span in timeline.spans_to_play() {
         let SpanKind::Recorded { ledger, segment: number, place, seq, .. } = &span.what else { continue };
         if seq.is_some_and(|seq| footage.archive.footage_keys().is_locked(ledger, seq)) {
@@ -78,27 +80,90 @@ fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Res
             .as_ref()
             .and_then(committed),
         };
-        let Some((header_hash, mut fragments)) = contents else { continue };
-        let names: Vec<_> = distinct_starts(fragments.iter().map(|fragment| fragment.start)).collect();
-        for (fragment, name) in fragments.iter_mut().zip(names) {
-            fragment.alias = (name != fragment.start).then_some(name);
-        }
-        let (all, mut has_key) = (fragments.len(), true);
-        fragments.retain(|fragment| {
-            has_key = (has_key || fragment.key)
-                && footage.sight.covers(TimeRange::new(fragment.start, fragment.end));
-            has_key
-        });
-        if fragments.is_empty() && all > 0 {
-            continue;
-        }
+        let Some(contents) = contents else { continue };
         let is_open = is_open && wire::clock::wall().since(span.end) < ABANDONED_AFTER;
-        let by_standby = footage.others.is_standby(ledger.origin);
-        let time_error_us = timeline.time_error_us(span.time());
-        let file = File { origin: ledger.origin, number: *number, header_hash, by_standby, time_error_us };
-        recordings.push(Recording { file, fragments, shown: span.time(), is_open });
+        let own =
+            Recording { is_open, ..recording(footage, timeline, (ledger, *number), contents, span.time()) };
+        let mut lead_in = lead_in(footage, timeline, ledger, &own, recordings.last());
+        let mut has_key = true;
+        lead_in.retain_mut(|earlier| keep_in_sight(earlier, &footage.sight, &mut has_key));
+        if let Some(first) = lead_in.first() {
+            // The lead-in takes the place of what another recorder has of its time.
+            recordings.retain(|other| other.shown.start < first.shown.start);
+            if let Some(last) = recordings.last_mut() {
+                last.shown.end = last.shown.end.min(first.shown.start);
+            }
+        }
+        recordings.extend(lead_in);
+        recordings.push(own);
+        recordings.pop_if(|own| !keep_in_sight(own, &footage.sight, &mut has_key));
     }
     if has_locked && recordings.is_empty() { Err(archive::ArchiveError::NoKey) } else { Ok(recordings) }
+}
+
+fn recording(
+    footage: &StreamFootage<'_>,
+    timeline: &Timeline,
+    (ledger, number): (&LedgerId, SegmentNumber),
+    (header_hash, mut fragments): Contents,
+    shown: TimeRange,
+) -> Recording {
+    let names: Vec<_> = distinct_starts(fragments.iter().map(|fragment| fragment.start)).collect();
+    for (fragment, name) in fragments.iter_mut().zip(names) {
+        fragment.alias = (name != fragment.start).then_some(name);
+    }
+    let by_standby = footage.others.is_standby(ledger.origin);
+    let time_error_us = timeline.time_error_us(shown);
+    let continues = fragments.first().is_some_and(|first| !first.key);
+    let file = File { origin: ledger.origin, number, header_hash, by_standby, time_error_us, continues };
+    Recording { file, fragments, shown, is_open: false }
+}
+
+/// Removes the fragments that are out of sight, and those that depend on them. `has_key` says whether the next fragment can be
+/// decoded. Returns false if that has removed all.
+fn keep_in_sight(recording: &mut Recording, sight: &Sight, has_key: &mut bool) -> bool {
+    let was_empty = recording.fragments.is_empty();
+    recording.fragments.retain(|fragment| {
+        *has_key = (*has_key || fragment.key) && sight.covers(TimeRange::new(fragment.start, fragment.end));
+        *has_key
+    });
+    was_empty || !recording.fragments.is_empty()
+}
+
+/// Returns the earlier segments that a recording needs to be decoded from its start, unless it continues the one `before` it.
+fn lead_in(
+    footage: &StreamFootage<'_>,
+    timeline: &Timeline,
+    ledger: &LedgerId,
+    own: &Recording,
+    before: Option<&Recording>,
+) -> Vec<Recording> {
+    let is_continued = |earlier: &Recording| {
+        let end_90k = |last: &Fragment| last.decode_time_90k.saturating_add(last.duration_90k.into());
+        earlier.fragments.last().map(end_90k) == own.fragments.first().map(|first| first.decode_time_90k)
+    };
+    let mut begun = own
+        .fragments
+        .iter()
+        .enumerate()
+        .take_while(|(index, one)| *index == 0 || one.start <= own.shown.start);
+    if begun.any(|(_, fragment)| fragment.key) || before.is_some_and(is_continued) {
+        return Vec::new();
+    }
+    let earlier =
+        footage.continuation(ledger, own.file.number).map(|found| footage.lead_in(found)).unwrap_or_default();
+    let found = Vec::from_iter(earlier.iter().filter_map(|one| {
+        let contents = committed(&one.segment)?;
+        let shown =
+            TimeRange::new(contents.1.get(one.last_keyframe().unwrap_or(0))?.start, contents.1.last()?.end);
+        Some(recording(footage, timeline, (&one.ledger, SegmentNumber(one.segment.number)), contents, shown))
+    }));
+    let is_whole = earlier.first().is_some_and(|first| first.last_keyframe().is_some())
+        && found.last().is_some_and(is_continued);
+    // What was played before may have filled a hole in it, and must not give way then.
+    let is_filled =
+        before.is_some() && own.fragments.first().is_some_and(|first| has_hole(&earlier, first.start));
+    if is_whole && !is_filled { found } else { Vec::new() }
 }
 
 fn committed(segment: &proto::Segment) -> Option<Contents> {

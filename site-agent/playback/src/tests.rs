@@ -22,7 +22,8 @@ use crate::hls::{GrowingPlaylists, Player, StoredSegment, playlist};
 
 pub(crate) const FRAME_MS: i64 = 250;
 const TIME_ERROR_US: u32 = 400_000;
-const MARK: &[u8] = b"frame";
+/// No word, since a proof has sentences.
+const MARK: &[u8] = b"fr4me";
 
 pub(crate) fn at(ms: i64) -> UnixMicros {
     UnixMicros(1_700_000_000_000_000 + ms * 1000)
@@ -35,6 +36,17 @@ pub(crate) fn record(
     frames: Range<u8>,
     arrival_ms: impl Fn(i64) -> i64,
 ) -> Vec<Segment> {
+    let files = segments(ledger, frames, (FRAME_MS, 4), arrival_ms);
+    files.into_iter().map(|(parts, entry)| commit(archive, ledger, &parts, entry)).collect()
+}
+
+/// Returns the parts and the entry of each segment. Numbers that are skipped are a hole.
+pub(crate) fn segments(
+    ledger: &LedgerId,
+    frames: impl Iterator<Item = u8>,
+    (frame_ms, frames_per_keyframe): (i64, u8),
+    arrival_ms: impl Fn(i64) -> i64,
+) -> Vec<(Vec<Bytes>, Segment)> {
     let (segment, fragment) = (Duration::from_secs(2), Duration::from_millis(500));
     let config = SegmenterConfig { segment, fragment, first_segment: segment };
     let mut segmenter = Segmenter::new(ledger.clone(), config, TIME_ERROR_US);
@@ -42,10 +54,15 @@ pub(crate) fn record(
     let track =
         VideoTrack { codec: VideoCodec::H264, sample_entry, rfc6381: "avc1".into(), width: 16, height: 16 };
     let mut outputs = segmenter.connected(track, None);
+    let mut last = None;
     for number in frames {
-        let (wall, key) = (at(arrival_ms(number.into())), number % 4 == 0);
+        if last.replace(number).is_some_and(|last| last + 1 != number) {
+            segmenter.hole();
+        }
+        let wall = at(arrival_ms(number.into()));
+        let key = number.is_multiple_of(frames_per_keyframe);
         outputs.extend(segmenter.video(VideoFrame {
-            pts_90k: i64::from(number) * FRAME_MS * 90,
+            pts_90k: i64::from(number) * frame_ms * 90,
             rtp: 0,
             key,
             data: [&[0, 0, 0, 7, if key { 0x65 } else { 0x41 }], MARK, &[number]].concat().into(),
@@ -54,30 +71,32 @@ pub(crate) fn record(
         }));
     }
     outputs.extend(segmenter.cut());
-    if archive.ledger(ledger).is_none() {
-        open_ledger(archive, ledger);
-    }
-    let (mut parts, mut segments) = (Vec::new(), Vec::new());
+    let mut parts = Vec::new();
+    let mut segments = Vec::new();
     for output in outputs {
         match output {
             SegmenterOutput::Part(part) => parts.push(part.data),
-            SegmenterOutput::Closed(entry) => {
-                let mut file =
-                    OpenSegment::create(archive.dir(), ledger, SegmentNumber(entry.number)).unwrap();
-                parts.drain(..).for_each(|part| file.append(&part).unwrap());
-                segments.push((*entry).clone());
-                append(archive, ledger, Kind::Segment(*entry), Some(file.close())).unwrap();
-            }
+            SegmenterOutput::Closed(entry) => segments.push((std::mem::take(&mut parts), *entry)),
         }
     }
     segments
+}
+
+pub(crate) fn commit(archive: &Archive, ledger: &LedgerId, parts: &[Bytes], entry: Segment) -> Segment {
+    if archive.ledger(ledger).is_none() {
+        open_ledger(archive, ledger);
+    }
+    let mut file = OpenSegment::create(archive.dir(), ledger, SegmentNumber(entry.number)).unwrap();
+    parts.iter().for_each(|part| file.append(part).unwrap());
+    append(archive, ledger, Kind::Segment(entry.clone()), Some(file.close())).unwrap();
+    entry
 }
 
 pub(crate) fn frames_in(mp4: &[u8]) -> Vec<u8> {
     mp4.windows(MARK.len() + 1).filter_map(|bytes| bytes.strip_prefix(MARK)?.first().copied()).collect()
 }
 
-fn exported(archive: &Archive, stream: &StreamId, range: TimeRange) -> (Vec<u8>, Report) {
+pub(crate) fn exported(archive: &Archive, stream: &StreamId, range: TimeRange) -> (Vec<u8>, Report) {
     let (site, mut file) = (site(), Vec::new());
     export_range(&StreamFootage::new(archive, &NoUnfinishedSegments, &site, stream), range, &mut file)
         .unwrap();
@@ -87,7 +106,7 @@ fn exported(archive: &Archive, stream: &StreamId, range: TimeRange) -> (Vec<u8>,
 }
 
 /// Follows the playlist as a player does.
-fn played(archive: &Archive, stream: &StreamId, range: TimeRange) -> (Vec<u8>, String) {
+pub(crate) fn played(archive: &Archive, stream: &StreamId, range: TimeRange) -> (Vec<u8>, String) {
     let site = site();
     let footage = StreamFootage::new(archive, &NoUnfinishedSegments, &site, stream);
     let player = Player { caller: String::new(), query: String::new(), is_vlc: false };

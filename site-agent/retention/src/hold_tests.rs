@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use archive::fixtures::ledger;
+use archive::fixtures::{ledger, record_rare_keyframes};
 use wire::RangeSet;
 
 use super::Now;
@@ -20,6 +20,18 @@ fn a_hold_prevents_deletion_until_it_expires() {
     assert!(worker.status.snapshot().stuck);
     while worker.step(&now(5001), &[(0, 0)].into()).unwrap() > 0 {}
     assert_eq!(files(dir.path()), 0);
+}
+
+#[test]
+fn a_hold_keeps_the_keyframe_that_its_footage_needs() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = recorded(dir.path(), RUN, 0);
+    record_rare_keyframes(&archive, &ledger(RUN));
+    let rules =
+        DeletionRules { holds: vec![hold(160, 165)], acked_by_hub: false, ..for_room(u64::MAX - 1, 1) };
+    let mut worker = new_worker(&archive, rules);
+    while worker.step(&now(4000), &[(0, 0)].into()).unwrap() > 0 {}
+    assert_eq!(archive.ledger(&ledger(RUN)).unwrap().gone(), RangeSet::from(0..3));
 }
 
 #[test]

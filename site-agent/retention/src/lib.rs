@@ -40,6 +40,7 @@ mod hidden_events;
 #[cfg(test)]
 mod hold_tests;
 mod holds;
+mod lead_ins;
 mod leftovers;
 #[cfg(test)]
 mod partner_tests;
@@ -83,6 +84,7 @@ use context::SurveyContext;
 use events::{EventSweep, ExpiryContext};
 use groups::{DeletionGroup, deletion_groups};
 use holds::{HeldBytesMeter, KeptBytes};
+use lead_ins::HeldLeadIns;
 use plan::{CameraKey, DeletionRules, DiskFreeInodes, DiskFreeSpace, Hold, RetentionInputs, Watermarks};
 use pruning::{PruningContext, PruningSweep};
 use summary::{Deleted, DeletionSummary};
@@ -165,6 +167,7 @@ struct RetentionWorker {
     events: EventSweep,
     pruning: PruningSweep,
     held_bytes_meter: HeldBytesMeter,
+    held_lead_ins: HeldLeadIns,
     summary: DeletionSummary,
     /// When retention was started. At a site, this counts as the start of the current run.
     began: UnixMicros,
@@ -195,6 +198,7 @@ impl RetentionWorker {
             events: EventSweep::default(),
             pruning: PruningSweep::default(),
             held_bytes_meter: HeldBytesMeter::default(),
+            held_lead_ins: HeldLeadIns::default(),
             summary: DeletionSummary::default(),
             began,
             making_room: BTreeSet::new(),
@@ -330,7 +334,7 @@ impl RetentionWorker {
         let holds = &holds_state.holds;
         // The rules are read after the holds: once a hub node knows the holds, it also knows the other nodes' retention.
         self.rules = (self.settings.rules)();
-        self.rules.holds.clone_from(holds);
+        self.rules.holds = self.held_lead_ins.extend(&self.archive, holds);
         let evicts = self.archive.has_store();
         // Events expire before eviction replaces the rules. Their error is returned last, so that footage is deleted anyway.
         let is_vault = matches!(self.settings.writer, TombstoneDestination::Vault(_));

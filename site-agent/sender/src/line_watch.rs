@@ -30,6 +30,7 @@ pub(crate) fn observe(context: &SenderContext, part: &LivePart) {
         is_continuous: mode == ReplicationMode::Live,
         has_event: mode == ReplicationMode::Events
             || source.replication.eventful().touches(&part.ledger.stream, footage),
+        continues: part.continues,
     };
     context.line().admission.observe(clock::now(), &part.ledger, recorded);
 }

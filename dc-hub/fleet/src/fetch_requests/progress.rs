@@ -64,7 +64,8 @@ pub(super) fn measure(
     let (mut unstored, mut stored) = (Amount::default(), BTreeMap::new());
     let (mut lost, is_lost) =
         (Amount::default(), |one: &StoredEntry| losses.runs.contains(&one.ledger.origin));
-    let range = TimeRange::new(from, to);
+    let asked = TimeRange::new(from, to);
+    let range = archive.with_lead_in((site, stream), asked)?;
     let entries = archive.query(site, stream, range)?;
     let is_partners = |one: &StoredEntry| one.ledger.origin.kind() == OriginKind::Partner;
     let times = |counts: &dyn Fn(&StoredEntry) -> bool| -> RangeSet {
@@ -144,7 +145,7 @@ pub(super) fn measure(
         now: wire::clock::wall(),
         ..TimelineContext::default()
     };
-    let spans = timeline(archive, tails, (site, stream), range, present)?.spans;
+    let spans = timeline(archive, tails, (site, stream), asked, present)?.spans;
     let open = |state| matches!(state, CoverageState::Pending | CoverageState::Tail | CoverageState::Future);
     let pending = awaits_partner || spans.iter().any(|span| open(span.what.state()));
     Ok(FetchProgress {
@@ -167,7 +168,7 @@ fn micros_within(located: &StoredEntry, range: TimeRange) -> std::ops::Range<u64
 
 #[cfg(test)]
 mod tests {
-    use archive::fixtures::{ledger, open_ledger, segment, site};
+    use archive::fixtures::{ledger, open_ledger, record_rare_keyframes, segment, site};
     use archive::unfinished::NoUnfinishedSegments;
     use archive::{VaultArchive, VaultChange};
     use wire::entry::Entry;
@@ -206,5 +207,29 @@ mod tests {
         let progress =
             measure(&archive, &NoUnfinishedSegments, &fetch, replicate, None, Losses::default(), false);
         assert_eq!(progress.unwrap().missing, [(ledger(1), Seq(0))]);
+    }
+
+    #[test]
+    fn a_fetch_includes_the_segments_back_to_its_keyframe() {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        record_rare_keyframes(&archive, &ledger(1));
+        let from = UnixMicros(160_000_000);
+        let to = UnixMicros(165_000_000);
+        let fetch = FetchRequestRecord {
+            id: 1,
+            site: site(),
+            stream: ledger(1).stream,
+            from,
+            to,
+            at: to,
+            done: false,
+        };
+        let replicate = ReplicationMode::OnDemand;
+        let progress =
+            measure(&archive, &NoUnfinishedSegments, &fetch, replicate, None, Losses::default(), false)
+                .unwrap();
+        assert_eq!((progress.held.segments, progress.totals.recorded.as_secs()), (3, 5));
     }
 }

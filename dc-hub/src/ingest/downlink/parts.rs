@@ -274,6 +274,7 @@ fn publish(peer: &SiteConnection, part: VerifiedPart) {
         start: part.tail.start,
         end: part.tail.end,
         key: part.tail.key,
+        continues: false,
         since: wire::clock::now(),
     });
 }

@@ -12,7 +12,9 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
+use media::{FRAGMENTS_MAX, KEYFRAME_PATIENCE};
 use wire::{OriginKind, TimeRange};
 
 use super::confirmations::dating_among;
@@ -185,7 +187,14 @@ fn oldest(dir: &Path, may_delete: &EmergencyDeletionFilter<'_>) -> Result<Vec<Em
                 seq.and_then(|seq| dating.other_time(seq.0..seq.0 + 1, TimeRange::new(file.start, file.end)));
             let under_other_time =
                 other_time.map(|time| SegmentFile { start: time.start, end: time.end, ..file.clone() });
-            if may_delete(&file, acked) && under_other_time.is_none_or(|file| may_delete(&file, acked)) {
+            // The index may be unreadable, so a long segment counts as needed for as long as others can continue it.
+            let while_needed = (file.end.since(file.start) >= KEYFRAME_PATIENCE).then(|| SegmentFile {
+                end: file.end + Duration::from_secs(FRAGMENTS_MAX as u64),
+                ..file.clone()
+            });
+            if may_delete(&file, acked)
+                && [under_other_time, while_needed].iter().flatten().all(|file| may_delete(file, acked))
+            {
                 found.push(EmergencyDeletion { file, acked });
             }
         }

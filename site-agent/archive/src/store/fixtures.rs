@@ -26,9 +26,19 @@ pub fn ledger(origin: u8) -> LedgerId {
 
 /// A closed segment with four fragments: its parts and its entry.
 pub fn segment(ledger: &LedgerId, number: u64) -> (Vec<Bytes>, proto::Segment) {
+    segments(ledger, number, 5, 1).remove(0)
+}
+
+/// The segments of a camera that sends a frame each second, from ten times the first number on.
+fn segments(
+    ledger: &LedgerId,
+    first: u64,
+    frames: u8,
+    frames_per_keyframe: u8,
+) -> Vec<(Vec<Bytes>, proto::Segment)> {
     let second = Duration::from_secs(1);
     let config = SegmenterConfig { segment: 10 * second, fragment: second, first_segment: 10 * second };
-    let mut segmenter = Segmenter::new(ledger.clone(), config, 0).starting_at(SegmentNumber(number));
+    let mut segmenter = Segmenter::new(ledger.clone(), config, 0).starting_at(SegmentNumber(first));
     let track = VideoTrack {
         codec: VideoCodec::H264,
         sample_entry: Bytes::from_static(b"\0\0\0\x08avc1"),
@@ -37,34 +47,36 @@ pub fn segment(ledger: &LedgerId, number: u64) -> (Vec<Bytes>, proto::Segment) {
         height: 16,
     };
     let mut outputs = segmenter.connected(track, None);
-    for n in 0..5 {
-        let at = i64::try_from(number).unwrap() * 10 + n;
+    for n in 0..frames {
+        let at = i64::try_from(first).unwrap() * 10 + i64::from(n);
+        let key = n.is_multiple_of(frames_per_keyframe);
         outputs.extend(segmenter.video(VideoFrame {
-            pts_90k: n * 90_000,
+            pts_90k: i64::from(n) * 90_000,
             rtp: 0,
-            key: true,
+            key,
             data: Bytes::from(vec![
                 0,
                 0,
                 0,
                 3,
-                0x65,
-                u8::try_from(number).unwrap(),
-                u8::try_from(n).unwrap(),
+                if key { 0x65 } else { 0x41 },
+                u8::try_from(first).unwrap(),
+                n,
             ]),
             arrival: ArrivalTime { wall: UnixMicros(at * 1_000_000), boot_us: at.unsigned_abs() * 1_000_000 },
             sender_report: None,
         }));
     }
     outputs.extend(segmenter.cut());
-    let (mut parts, mut closed) = (Vec::new(), None);
+    let mut parts = Vec::new();
+    let mut closed = Vec::new();
     for output in outputs {
         match output {
             SegmenterOutput::Part(part) => parts.push(part.data),
-            SegmenterOutput::Closed(segment) => closed = Some(*segment),
+            SegmenterOutput::Closed(segment) => closed.push((std::mem::take(&mut parts), *segment)),
         }
     }
-    (parts, closed.unwrap())
+    closed
 }
 
 pub fn open_ledger(archive: &Archive, ledger: &LedgerId) {
@@ -74,8 +86,22 @@ pub fn open_ledger(archive: &Archive, ledger: &LedgerId) {
 
 /// Records a segment as a recorder does.
 pub fn record(archive: &Archive, ledger: &LedgerId, number: u64) -> ChangeOutcome {
-    let (parts, entry) = segment(ledger, number);
-    let mut open = OpenSegment::create(archive.dir(), ledger, SegmentNumber(number)).unwrap();
+    commit(archive, ledger, segment(ledger, number))
+}
+
+/// Records six segments of 30 s from time 0 on, of which the first and the fourth begin with a keyframe.
+pub fn record_rare_keyframes(archive: &Archive, ledger: &LedgerId) {
+    for segment in segments(ledger, 0, 180, 90) {
+        commit(archive, ledger, segment);
+    }
+}
+
+fn commit(
+    archive: &Archive,
+    ledger: &LedgerId,
+    (parts, entry): (Vec<Bytes>, proto::Segment),
+) -> ChangeOutcome {
+    let mut open = OpenSegment::create(archive.dir(), ledger, SegmentNumber(entry.number)).unwrap();
     parts.iter().for_each(|part| open.append(part).unwrap());
     append(archive, ledger, Kind::Segment(entry), Some(open.close())).unwrap()
 }

@@ -51,6 +51,7 @@ mod index_damage;
 #[cfg(test)]
 mod index_damage_tests;
 pub mod layout;
+mod lead_in;
 pub mod ledger_ending;
 mod long_entries;
 mod lookups;

@@ -1,7 +1,8 @@
 //! Turns the frames of a camera into segment files.
 //!
 //! It decides where fragments and segments begin and end, and assigns media times to frames. Guarantees:
-//! * every fragment contains a video frame, and every segment begins with a keyframe;
+//! * every fragment contains a video frame;
+//! * a segment begins with a keyframe, or continues the one before it without a step in media time ([`crate::lead_in`]);
 //! * `Closed` follows all parts of its segment, and every header is followed by a fragment;
 //! * no frame is dropped for its timestamp;
 //! * only one open fragment is kept in memory, limited in duration and size;
@@ -29,13 +30,16 @@ use open::{Identity, OpenFragment, OpenSegment};
 pub const FRAGMENT_BYTES_MAX: usize = 32 << 20;
 /// Larger frames are dropped and leave a gap in the stream.
 pub const FRAME_BYTES_MAX: usize = 64 << 20;
-/// A segment with this many fragments is closed even if there is no keyframe to begin the next one.
+/// No segment has more fragments. After this many without a keyframe, frames are dropped until the next one.
 pub const FRAGMENTS_MAX: usize = 3600;
+/// A segment waits this long for the keyframe that would end it. Then the next one continues it, since footage is signed, and can
+/// be exported, only once its segment has ended.
+pub const KEYFRAME_PATIENCE: Duration = Duration::from_secs(20);
 
 /// Durations of segments and fragments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmenterConfig {
-    /// A segment ends at the first keyframe after this time; about 10 s.
+    /// A segment ends at the first keyframe after this time, or [`KEYFRAME_PATIENCE`] later without one; about 10 s.
     pub segment: Duration,
     /// A fragment ends at a keyframe, or after this time; about 1 s.
     pub fragment: Duration,
@@ -71,6 +75,8 @@ pub struct SegmentPart {
     pub video_frames: u32,
     /// Does it begin with a keyframe? False for a header.
     pub key: bool,
+    /// Does its segment begin without a keyframe, and so need the one before it?
+    pub continues: bool,
 }
 
 /// Creates the segment files of one camera stream.
@@ -86,6 +92,8 @@ pub struct Segmenter {
     last_recorded: Option<ArrivalTime>,
     /// Were frames lost since the last keyframe?
     frames_lost: bool,
+    /// The fragments that were closed since the last keyframe.
+    fragments_since_keyframe: usize,
     other_device: Option<Box<OtherDevice>>,
     clock_offset_us: Option<i64>,
 }
@@ -105,6 +113,7 @@ impl Segmenter {
             open: None,
             last_recorded: None,
             frames_lost: false,
+            fragments_since_keyframe: 0,
             other_device: None,
             clock_offset_us: None,
         }
@@ -210,11 +219,14 @@ impl Segmenter {
         }
         outputs.extend(self.make_room(&frame, time, by_other_clock.is_some()));
         if self.open.is_none() {
-            if !frame.key {
+            if !frame.key && self.fragments_since_keyframe >= FRAGMENTS_MAX {
                 return outputs;
             }
             frame.arrival = arrival;
-            outputs.extend(self.begin_segment(time, arrival));
+            outputs.extend(self.begin_segment(time, arrival, !frame.key));
+        }
+        if frame.key {
+            self.fragments_since_keyframe = 0;
         }
         self.frames_lost &= !frame.key;
         if let Some(segment) = &mut self.open {
@@ -254,8 +266,9 @@ impl Segmenter {
     }
 
     /// There are no frames for the time between the last one and the next. The open segment ends with its last frame, so that this
-    /// time is in no segment.
+    /// time is in no segment. Fragments are marked until the next keyframe, as after [`Self::frames_lost`].
     pub fn hole(&mut self) {
+        self.frames_lost = true;
         if let Some(segment) = &mut self.open {
             segment.ends_at_hole = true;
         }
@@ -267,10 +280,12 @@ impl Segmenter {
         self.close_segment(None)
     }
 
-    /// Ends the open segment at the first keyframe after `length`, unless it ends earlier anyway.
+    /// Ends the open segment at the first keyframe after `length`, unless it ends earlier anyway. It is meant for a segment
+    /// that can't be written, so no other one continues it for want of a keyframe.
     pub fn shorten_segment(&mut self, length: Duration) {
         if let Some(segment) = &mut self.open {
             segment.target = segment.target.min(length);
+            segment.awaits_keyframe = true;
         }
     }
 
@@ -310,8 +325,8 @@ impl Segmenter {
         let Some(segment) = &self.open else { return Vec::new() };
         let Some(fragment) = &segment.fragment else { return Vec::new() };
         if segment.ends_at_hole {
-            // The last picture stands until the next, since sound may have gone on meanwhile.
-            let is_bridged = self.tracks.as_ref().is_some_and(|(_, audio)| audio.is_some());
+            // The last picture stands until the next, if that depends on it, or if sound may have gone on meanwhile.
+            let is_bridged = !frame.key || self.tracks.as_ref().is_some_and(|(_, audio)| audio.is_some());
             let end = fragment.last_arrival().filter(|_| is_bridged).map(|arrival| (time, arrival));
             return self.close_segment(end);
         }
@@ -320,9 +335,14 @@ impl Segmenter {
         let begins_group =
             frame.key && self.tracks.as_ref().is_some_and(|(video, _)| video.codec != VideoCodec::Mjpeg);
         let fragment_is_full = begins_group || self.fragment_is_full(fragment, frame, time);
-        let lasts_long = || lasts(segment.began, (time, frame.arrival), segment.target);
-        let segment_is_full = frame.key && (clock_was_set || lasts_long())
-            || fragment_is_full && segment.fragments() + 1 >= FRAGMENTS_MAX;
+        let has_lasted = |length| lasts(segment.began, (time, frame.arrival), length);
+        // The footage that a segment needs is looked for by its times, so both must be by the same clock.
+        let is_overdue = !clock_was_set
+            && !segment.awaits_keyframe
+            && has_lasted(segment.target.saturating_add(KEYFRAME_PATIENCE));
+        let is_at_limit = segment.fragments().max(self.fragments_since_keyframe) + 1 >= FRAGMENTS_MAX;
+        let segment_is_full = frame.key && (clock_was_set || has_lasted(segment.target))
+            || fragment_is_full && (is_overdue || is_at_limit);
         if segment_is_full {
             self.close_segment(next)
         } else if fragment_is_full {
@@ -337,14 +357,14 @@ impl Segmenter {
             || fragment.bytes() + frame.data.len() > FRAGMENT_BYTES_MAX
     }
 
-    fn begin_segment(&mut self, time: i64, arrival: ArrivalTime) -> Option<SegmenterOutput> {
+    fn begin_segment(&mut self, time: i64, arrival: ArrivalTime, continues: bool) -> Option<SegmenterOutput> {
         let (video, audio) = self.tracks.as_ref()?;
         let number = self.next_number;
         self.next_number.0 += 1;
         let is_first = self.last_recorded.is_none();
         let target = if is_first { self.config.first_segment } else { self.config.segment };
         let (mut segment, header) =
-            OpenSegment::begin(number, (video, audio.as_ref()), (time, arrival), target);
+            OpenSegment::begin(number, (video, audio.as_ref()), (time, arrival), target, continues);
         segment.clock_offset_us = self.clock_offset_us;
         segment.other_device.clone_from(&self.other_device);
         self.open = Some(segment);
@@ -357,6 +377,7 @@ impl Segmenter {
         match segment.close_fragment(fragment, next, &self.identity) {
             Some((part, end)) => {
                 self.video_clock.close(end);
+                self.fragments_since_keyframe += 1;
                 vec![SegmenterOutput::Part(part)]
             }
             None => Vec::new(),

@@ -30,6 +30,10 @@ pub(super) struct OpenSegment {
     pub(super) fragment: Option<OpenFragment>,
     /// See [`super::Segmenter::hole`].
     pub(super) ends_at_hole: bool,
+    /// See [`super::Segmenter::shorten_segment`].
+    pub(super) awaits_keyframe: bool,
+    /// See [`SegmentPart::continues`].
+    continues: bool,
     /// See [`super::Segmenter::set_clock_offset`].
     pub(super) clock_offset_us: Option<i64>,
     pub(super) other_device: Option<Box<OtherDevice>>,
@@ -48,6 +52,7 @@ impl OpenSegment {
         (video, audio): (&VideoTrack, Option<&AudioTrack>),
         began: (i64, ArrivalTime),
         target: Duration,
+        continues: bool,
     ) -> (Self, SegmentPart) {
         let header = segment_header(video, audio);
         let mut segment = Self {
@@ -56,6 +61,8 @@ impl OpenSegment {
             target,
             fragment: None,
             ends_at_hole: false,
+            awaits_keyframe: false,
+            continues,
             clock_offset_us: None,
             other_device: None,
             codec: video.codec,
@@ -157,6 +164,7 @@ impl OpenSegment {
             last_arrival: last,
             video_frames,
             key,
+            continues: self.continues,
         }
     }
 

@@ -140,17 +140,25 @@ fn a_long_pause_of_the_camera_is_a_cut() {
 }
 
 #[test]
-fn a_segment_without_keyframes_ends_at_the_fragment_limit() {
-    let files = record(u64::MAX, 26 * 25);
-    assert_eq!(files.len(), 1);
-    assert_eq!(files[0].entry.fragments.len(), 26);
+fn a_segment_whose_keyframe_is_overdue_is_continued_by_the_next() {
+    let files = record(60 * 25, 70 * 25);
+    let summary = files.iter().map(|file| &file.entry).map(|entry| {
+        let keyframes = entry.fragments.iter().filter(|fragment| fragment.key).count();
+        (entry.decode_time_90k / 90_000, entry.fragments.len(), keyframes)
+    });
+    assert_eq!(Vec::from_iter(summary), [(0, 24, 1), (24, 24, 0), (48, 12, 0), (60, 10, 1)]);
+    assert_eq!(Vec::from_iter(files.iter().map(|file| file.parts[0].continues)), [false, true, true, false]);
+}
+
+#[test]
+fn a_recording_without_keyframes_ends_at_the_fragment_limit() {
     let mut segmenter = segmenter();
     let mut outputs = segmenter.connected(video_track(320), None);
     for n in 0..3_700 {
         outputs.extend(segmenter.video(video(n * 90_000, n == 0, n as u64 * 1_000_000, 5)));
     }
     assert!(segmenter.waits_for_keyframe());
-    assert_eq!(crate::frames::files(outputs)[0].entry.fragments.len(), 3_600);
+    assert_eq!(files(outputs).iter().map(|file| file.entry.fragments.len()).sum::<usize>(), 3_600);
 }
 
 #[test]

@@ -106,6 +106,7 @@ impl Bench {
                 start: part.first_arrival.wall,
                 end: part.last_arrival.wall,
                 key: part.key,
+                continues: part.continues,
                 since: clock::now(),
             };
             // Like the recorder of another run.

@@ -1,5 +1,7 @@
 //! Plans an export: selects the fragments to include.
 
+mod lead_in;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -7,6 +9,7 @@ use access::Sight;
 use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
 use archive::{ArchiveError, ArchiveReader};
 use bytes::Bytes;
+use media::lead_in::EarlierSegment;
 use media::proof::{
     DAMAGED, DeclaredClock, DeclaredRecorder, MIN_DURATION, SourcedPeriod, TAIL, fragment_times,
 };
@@ -140,6 +143,14 @@ struct CandidateFragment {
     key: bool,
 }
 
+/// The fragments of a segment that are taken for a span.
+struct Choice<'a> {
+    /// The earlier segments that they need, and that the file doesn't end with.
+    lead_in: Vec<EarlierSegment>,
+    first: &'a CandidateFragment,
+    last: &'a CandidateFragment,
+}
+
 impl ExportPlan {
     /// Like [`Self::make`], but names no recorders.
     pub(crate) fn of_footage(
@@ -182,7 +193,7 @@ impl ExportPlan {
                     place: RecordingCompleteness::Complete,
                     ..
                 } => {
-                    plan.add_segment(archive, (span, reach), (ledger, *segment), *seq)?;
+                    plan.add_segment(footage, (span, reach), (ledger, *segment), *seq)?;
                 }
                 SpanKind::Recorded { ledger, segment, place: RecordingCompleteness::Tail, .. }
                     if with_tails =>
@@ -197,9 +208,9 @@ impl ExportPlan {
                         archive.seq_of(ledger, *segment)?.filter(|seq| archive.is_present(ledger, *seq));
                     match (committed, tail) {
                         (Some(seq), _) => {
-                            plan.add_segment(archive, (span, reach), (ledger, *segment), seq)?
+                            plan.add_segment(footage, (span, reach), (ledger, *segment), seq)?
                         }
-                        (None, Some((tail, header))) => plan.add_tail((span, reach), tail, header),
+                        (None, Some((tail, header))) => plan.add_tail(footage, (span, reach), tail, header),
                         (None, None) => {
                             plan.leave_out(
                                 span,
@@ -295,11 +306,12 @@ impl ExportPlan {
 
     fn add_segment(
         &mut self,
-        archive: &ArchiveReader,
+        footage: &StreamFootage<'_>,
         (span, reach): (&Span, Reach),
         (ledger, number): (&LedgerId, SegmentNumber),
         seq: Seq,
     ) -> Result<(), ExportError> {
+        let archive = footage.archive;
         let entry = match archive.entry(ledger, seq)? {
             None => self.others.segment(ledger, number)?.map(|other| other.entry),
             here => here,
@@ -309,7 +321,11 @@ impl ExportPlan {
             return Ok(());
         };
         let choices = self.in_sight(segment_choices(segment));
-        let Some((first, last)) = self.choose(&choices, (span, reach), ledger, number) else { return Ok(()) };
+        let Some(Choice { lead_in, first, last }) =
+            self.choose(footage, &choices, (span, reach), (ledger, number))
+        else {
+            return Ok(());
+        };
         let Some(piece) = FragmentRange::of(ledger, (seq, segment), [first, last]) else { return Ok(()) };
         if archive.footage_keys().is_locked(ledger, seq) {
             return Err(archive::ArchiveError::NoKey.into());
@@ -321,7 +337,8 @@ impl ExportPlan {
             return Ok(());
         }
         self.lengthen(lasts);
-        if reach.from < span.start && reach.from.0 < segment.start_us {
+        self.insert_lead_in(&lead_in);
+        if first.key && reach.from < span.start && reach.from.0 < segment.start_us {
             self.overlap_before(archive, (ledger, segment), reach);
         }
         if reach.to > span.end && reach.to.0 > segment.end_us && reach.next_end.0 > segment.end_us {
@@ -351,8 +368,8 @@ impl ExportPlan {
         let (seq, earlier) =
             self.neighbour(archive, (ledger, &segment.header_hash), segment.number.checked_sub(1)?)?;
         let (choices, seam) = (self.in_sight(segment_choices(&earlier)), UnixMicros(segment.start_us));
-        let first =
-            choices.iter().rfind(|choice| choice.key && choice.start <= reach.from).or(choices.first())?;
+        let keyframes = || choices.iter().filter(|choice| choice.key);
+        let first = keyframes().rfind(|choice| choice.start <= reach.from).or(keyframes().next())?;
         let overlap = FragmentRange::of(ledger, (seq, &earlier), [first, choices.last()?])?;
         let [.., before, piece] = self.pieces.as_mut_slice() else { return None };
         if earlier.end_us != segment.start_us || before.shown.start > seam {
@@ -427,9 +444,17 @@ impl ExportPlan {
         Some((seq, entry.segment().filter(|other| other.header_hash == header)?.clone()))
     }
 
-    fn add_tail(&mut self, (span, reach): (&Span, Reach), tail: &UnfinishedSpan, header: Bytes) {
+    fn add_tail(
+        &mut self,
+        footage: &StreamFootage<'_>,
+        (span, reach): (&Span, Reach),
+        tail: &UnfinishedSpan,
+        header: Bytes,
+    ) {
         let choices = self.in_sight(tail_choices(tail));
-        let Some((first, last)) = self.choose(&choices, (span, reach), &tail.ledger, tail.segment) else {
+        let Some(Choice { lead_in, first, last }) =
+            self.choose(footage, &choices, (span, reach), (&tail.ledger, tail.segment))
+        else {
             return;
         };
         let piece = FragmentRange {
@@ -446,6 +471,7 @@ impl ExportPlan {
         };
         if self.push(span, piece, Some(header)) {
             self.lasts_90k = None;
+            self.insert_lead_in(&lead_in);
         }
     }
 
@@ -453,11 +479,11 @@ impl ExportPlan {
     /// continues there.
     fn choose<'a>(
         &mut self,
+        footage: &StreamFootage<'_>,
         choices: &'a [CandidateFragment],
         (span, reach): (&Span, Reach),
-        ledger: &LedgerId,
-        number: SegmentNumber,
-    ) -> Option<(&'a CandidateFragment, &'a CandidateFragment)> {
+        (ledger, number): (&LedgerId, SegmentNumber),
+    ) -> Option<Choice<'a>> {
         let first = choices
             .iter()
             .position(|choice| reaches(TimeRange::new(choice.start, choice.end), reach.from))?;
@@ -467,17 +493,27 @@ impl ExportPlan {
             let next = choices.get(first).map(|choice| choice.part);
             before.ledger == *ledger && before.number == number && before.last.checked_add(1) == next
         });
-        let begin = if goes_on {
-            Some(first)
-        } else {
-            let back = choices.iter().take(first + 1).rposition(|choice| choice.key);
-            back.or_else(|| choices.iter().position(|choice| choice.key))
+        let back = choices.iter().take(first + 1).rposition(|choice| choice.key);
+        let mut lead_in = Vec::new();
+        let begin = match if goes_on { Some(first) } else { back } {
+            Some(begin) => begin,
+            None => match self.find_lead_in(footage, (ledger, number), choices.first()?) {
+                Ok(found) => {
+                    lead_in = found;
+                    0
+                }
+                Err(lacking) => {
+                    let next = choices.iter().take(last + 1).position(|choice| choice.key);
+                    self.leave_out_until_keyframe(span, next.map(|next| choices[next].start), lacking);
+                    next?
+                }
+            },
         };
-        let begin = begin.filter(|begin| *begin <= last);
-        if begin.is_none() {
-            self.leave_out(span, TAIL, None, "there is no keyframe to start with");
-        }
-        Some((choices.get(begin?)?, choices.get(last)?))
+        Some(Choice {
+            lead_in,
+            first: choices.get(begin).filter(|_| begin <= last)?,
+            last: choices.get(last)?,
+        })
     }
 
     /// Adds fragments if their header is compatible with the file. It is needed unless the plan has it already.

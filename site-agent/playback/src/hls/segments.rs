@@ -129,9 +129,28 @@ impl<'a> StoredSegment<'a> {
             if fragment_info(&self.read(*part)?).is_ok_and(|info| info.key) {
                 let fragments = self.parse(&earlier[index..])?;
                 segment.lead_in = fragments.into_iter().flat_map(|fragment| fragment.video).collect();
-                break;
+                return Ok(segment);
             }
         }
+        let continuation = self.footage.continuation(&self.ledger, self.number);
+        let lead_in = continuation.map(|found| self.footage.lead_in(found)).unwrap_or_default();
+        if lead_in.first().is_none_or(|first| first.last_keyframe().is_none()) {
+            return Ok(segment);
+        }
+        for one in lead_in {
+            let first = one.last_keyframe().unwrap_or(0);
+            let stored = Self::committed(self.footage, one.ledger, one.segment);
+            segment.lead_in.extend(
+                stored.parse(&stored.parts[first..])?.into_iter().flat_map(|fragment| fragment.video),
+            );
+            if segment.lead_in.iter().map(|sample| sample.data.len() as u64).sum::<u64>() > SEGMENT_BYTES_MAX
+            {
+                return Err(PlaybackError::TooLarge(
+                    "the last keyframe is too far away to convert this segment",
+                ));
+            }
+        }
+        segment.lead_in.extend(self.parse(earlier)?.into_iter().flat_map(|fragment| fragment.video));
         Ok(segment)
     }
 

@@ -9,7 +9,7 @@ use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::rule::Period;
 
-/// A segment is owed as a whole if it touches an owed time.
+/// A segment is owed as a whole if it touches an owed time, and so are those back to the keyframe that it needs.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OwedFootage {
     pub entries: OwedEntries,
@@ -41,8 +41,17 @@ impl OwedFootage {
     /// Returns whether any footage of that time is here.
     pub(super) fn add(&mut self, of: StreamOf<'_>, period: Period) -> Result<bool> {
         let to = period.to + std::time::Duration::from_micros(1);
-        let (mut previous, mut is_here) = (BTreeMap::<LedgerId, (u64, Seq)>::new(), false);
-        of.archive.query_in_chunks((of.site, of.stream), TimeRange::new(period.from, to), |found| {
+        let is_here = self.add_entries(of, TimeRange::new(period.from, to))?;
+        Arc::make_mut(self.times.entry(of.stream.clone()).or_default()).insert(period.micros());
+        Ok(is_here)
+    }
+
+    /// Owes the segments that are here of a range and of its lead-in. Returns whether there are any.
+    pub(super) fn add_entries(&mut self, of: StreamOf<'_>, range: TimeRange) -> Result<bool> {
+        let mut previous = BTreeMap::<LedgerId, (u64, Seq)>::new();
+        let mut is_here = false;
+        let range = of.archive.with_lead_in((of.site, of.stream), range)?;
+        of.archive.query_in_chunks((of.site, of.stream), range, |found| {
             for one in found.iter().filter(|one| one.by_site && one.present) {
                 let Some(segment) = one.entry.segment() else { continue };
                 let before = previous.insert(one.ledger.clone(), (segment.number, one.seq));
@@ -53,7 +62,6 @@ impl OwedFootage {
                 is_here = true;
             }
         })?;
-        Arc::make_mut(self.times.entry(of.stream.clone()).or_default()).insert(period.micros());
         Ok(is_here)
     }
 

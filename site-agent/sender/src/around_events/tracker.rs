@@ -99,6 +99,10 @@ impl Tracker {
             let first =
                 before.filter(|before| self.owed.entries.of(ledger).contains(before.0)).unwrap_or(seq);
             self.owed.entries.insert(ledger, first.0..seq.0 + 1);
+            if first == seq && segment.fragments.first().is_some_and(|fragment| !fragment.key) {
+                let of = StreamOf { archive: &self.archive, site: &self.site, stream: &ledger.stream };
+                self.owed.add_entries(of, TimeRange::new(footage.from, footage.to))?;
+            }
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Chooses the segments that are sent live when the line can't carry all streams. Pure.
 //!
-//! The choice is made when a segment begins, and stands until its end, since the hub can export only whole segments. The smallest
+//! The choice is made when a segment begins, and stands until its end, since the hub can export only whole segments. It also
+//! stands for the segments that continue that one without a keyframe, which are of no use alone. The smallest
 //! stream of each camera comes first, then streams with an event, then the others by priority. Rates are in payload bytes per second.
 
 use std::cmp::Reverse;
@@ -43,6 +44,8 @@ pub(crate) struct RecordedPart {
     /// The stream is configured to be sent live all the time.
     pub(crate) is_continuous: bool,
     pub(crate) has_event: bool,
+    /// The part's segment begins without a keyframe.
+    pub(crate) continues: bool,
 }
 
 /// What the line offers at present.
@@ -206,7 +209,11 @@ impl Admission {
         if let Some(stream) = self.streams.get_mut(ledger) {
             stream.is_offered = true;
         }
-        let is_admitted = !self.is_thin || self.fits(ledger);
+        let continued = self.streams.get(ledger).filter(|stream| {
+            stream.latest.continues && stream.decided.is_some_and(|before| before.0 + 1 == segment.0)
+        });
+        let as_before = continued.map(|stream| stream.next_part.is_some());
+        let is_admitted = !self.is_thin || as_before.unwrap_or_else(|| self.fits(ledger));
         if let Some(stream) = self.streams.get_mut(ledger) {
             stream.decided = Some(segment);
             stream.next_part = is_admitted.then_some(0);

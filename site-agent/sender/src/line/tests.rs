@@ -16,6 +16,7 @@ struct Shop {
     conditions: Conditions,
     streams: Vec<(LedgerId, usize)>,
     event_at: &'static str,
+    lacks_keyframes: bool,
     began: Instant,
     second: u32,
     /// The next part of each ledger whose open segment is live.
@@ -35,6 +36,7 @@ impl Shop {
                 .flat_map(|camera| streams.iter().map(move |&(name, rate)| (ledger(camera, name), rate)))
                 .collect(),
             event_at: "",
+            lacks_keyframes: false,
             began: wire::clock::now(),
             second: 0,
             live: BTreeMap::new(),
@@ -58,8 +60,15 @@ impl Shop {
                 let priority = if ledger.stream.camera() == "cam-3" { 200 } else { 100 };
                 let has_event = ledger.stream.camera() == self.event_at;
                 let end = UnixMicros(0) + SECOND * self.second;
-                let part =
-                    RecordedPart { number, bytes: *bytes, end, priority, is_continuous: true, has_event };
+                let part = RecordedPart {
+                    number,
+                    bytes: *bytes,
+                    end,
+                    priority,
+                    is_continuous: true,
+                    has_event,
+                    continues: self.lacks_keyframes,
+                };
                 self.admission.observe(now, ledger, part);
                 let first = if self.admission.reconsider(now, ledger, segment) { 0 } else { number };
                 for part in first..=number {
@@ -148,4 +157,15 @@ fn cameras_take_equal_turns_where_not_one_stream_of_each_fits() {
         assert!(least as usize >= 1200 * at_once / 8 / 2, "{sent:?}");
         assert!(sent.values().all(|seconds| *seconds <= least + 20), "{sent:?}");
     }
+}
+
+#[test]
+fn a_stream_joins_a_thin_line_only_at_a_keyframe() {
+    let mut shop = Shop::new(BOTH, 94.0);
+    assert_eq!(shop.mains(), ["cam-3"]);
+    shop.lacks_keyframes = true;
+    shop.conditions.capacity = Some(130.0);
+    assert_eq!(shop.mains(), ["cam-3"]);
+    shop.lacks_keyframes = false;
+    assert_eq!(shop.mains().len(), 2);
 }

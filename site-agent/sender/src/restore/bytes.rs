@@ -247,8 +247,8 @@ pub(crate) async fn decide_restore(
         // Two recorders see a frame at different times, so the partner's segment beside a gap may have frames of it.
         let is_partner = placed.ledger.origin.kind() == OriginKind::Partner;
         let seam = if is_partner { SEAM_OVERLAP } else { std::time::Duration::ZERO };
-        let (start, end) =
-            (UnixMicros(placed.segment.start_us) - seam, UnixMicros(placed.segment.end_us) + seam);
+        let start = UnixMicros(placed.segment.start_us) - seam;
+        let end = archive.needed_until(&placed.ledger, &placed.segment)? + seam;
         // Footage from a card replaces no live recording, and one part of a partner's copy no other.
         let replaces = |other: &LedgerId| {
             other.origin.kind() == OriginKind::Recorder || placed.ledger.origin.kind() == OriginKind::Card

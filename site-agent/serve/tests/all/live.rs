@@ -37,6 +37,7 @@ pub(crate) fn publish_at(scene: &Scene, origin: u8, part: &SegmentPart, since: I
         start: part.first_arrival.wall,
         end: part.last_arrival.wall,
         key: part.part > 0,
+        continues: part.continues,
         since,
     });
 }

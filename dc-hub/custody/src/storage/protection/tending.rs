@@ -10,6 +10,7 @@ use wire::{SiteId, UnixMicros};
 
 use super::agenda::{MissedLocks, Place};
 use super::care::{Care, Need, Needs, Pass, Rules};
+use crate::storage::held_lead_ins::with_lead_ins;
 
 const AT_ONCE: usize = 16;
 /// Objects that are put in order together. It bounds the memory of a pass to about 200 MB.
@@ -133,6 +134,7 @@ impl<'a> MaintenancePass<'a> {
     async fn needs(&self, site: &SiteId, rules: &Rules) -> Result<Needs, StoreError> {
         let (store, site, rules) = (self.store.clone(), site.clone(), rules.clone());
         let all = move |archive: &VaultArchive| -> Result<Needs, ArchiveError> {
+            let rules = Rules { holds: with_lead_ins(archive, &site, &rules.holds)?, ..rules.clone() };
             let (mut needs, mut datings) = (Needs::new(), archive.datings());
             for (ledger, record) in
                 archive.map_site_ledgers(&site, |id, record| Some((id.clone(), record.clone())))

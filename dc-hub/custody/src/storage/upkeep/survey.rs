@@ -9,6 +9,8 @@ use decide::{CameraId, SiteId};
 use wire::clock::TrustedTime;
 use wire::{LedgerId, RangeSet, UnixMicros};
 
+use crate::storage::held_lead_ins::with_lead_ins;
+
 /// Packs that go under one approval.
 pub(super) const PACKS_MAX: usize = 2000;
 const DAY_US: i64 = 24 * 3600 * 1_000_000;
@@ -72,6 +74,7 @@ pub(super) fn take(
     let footage = StoredFootage { packs: Vec::new(), younger_bytes: stored.clone() };
     let mut survey = Survey { footage, spent: Vec::new() };
     let mut datings = archive.datings();
+    let extended = with_lead_ins(archive, site, &holds)?;
     for (camera, ledger, record) in &ledgers {
         let keep = limits.of(camera);
         let mark = state.expiry(site).and_then(|expiry| expiry.marks.of(Some(camera)));
@@ -83,7 +86,13 @@ pub(super) fn take(
             held_until: held.map(|hold| hold.to).max(),
         };
         let packs = Ledger { camera, ledger, record, dating: datings.of(ledger, record) };
-        survey.add(&packs, packs.oldest(archive, reach, &holds)?);
+        let mut oldest = packs.oldest(archive, reach, &extended)?;
+        // A plan knows holds only as the log has them, so it isn't shown the packs with their lead-ins.
+        oldest.retain(|pack| {
+            let planned = packs.planned(pack, 0);
+            planned.is_held(&holds) || !planned.is_held(&extended)
+        });
+        survey.add(&packs, oldest);
     }
     survey.spent.truncate(PACKS_MAX);
     Ok(survey)

@@ -242,7 +242,8 @@ impl Survey {
             };
             let (from, to) = (time(range.start).max(time(range.end) - SLICE), time(range.end));
             progress.due.remove(micros(from, to));
-            for one in archive.query(&self.partner.site, stream, TimeRange::new(from, to))? {
+            let needed = archive.with_lead_in((&self.partner.site, stream), TimeRange::new(from, to))?;
+            for one in archive.query(&self.partner.site, stream, needed)? {
                 if copy.contains(&one.ledger) && one.entry.segment().is_some() && !one.present && !one.gone {
                     wanted.entry(one.ledger.clone()).or_default().insert_one(one.seq.0);
                     self.under_way.insert((one.ledger, one.seq));

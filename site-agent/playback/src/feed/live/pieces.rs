@@ -67,9 +67,11 @@ impl Pieces {
         }
     }
 
-    /// If its header was missed, the one before it is more likely right than not.
+    /// If its header was missed, the one before it is more likely right than not. A lead-in comes after the header of the segment
+    /// that needs it.
     pub(super) fn handle_fragment(&mut self, fragment: &FragmentPreview, now: Instant) {
-        let Some((_, tracks)) = self.headers.range(..=fragment.segment).next_back() else { return };
+        let header = self.headers.range(..=fragment.segment).next_back();
+        let Some((_, tracks)) = header.or(self.headers.first_key_value()) else { return };
         let tracks = tracks.clone();
         self.early.retain(|preview| preview.segment > fragment.segment);
         // The previews of earlier releases bring all pictures, but no sound.

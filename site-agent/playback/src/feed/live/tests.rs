@@ -119,6 +119,7 @@ impl Machine {
                     start: part.first_arrival.wall,
                     end: part.last_arrival.wall,
                     key: part.key,
+                    continues: part.continues,
                     since: wire::clock::now(),
                 };
                 events.push((sent + self.parts_delay, Event::Part(part)));

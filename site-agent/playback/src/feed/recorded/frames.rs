@@ -46,7 +46,9 @@ impl Frames {
         let arrival_zero_us =
             info.first_arrival_us.saturating_sub(micros(info.decode_time_90k, VIDEO_TIMESCALE));
         let continued = self.run.as_ref().filter(|run| {
-            (run.origin, run.header_hash) == (origin, header.hash)
+            // A segment that was salvaged or recovered has another origin than the one that it continues.
+            (run.origin == origin || !info.key)
+                && run.header_hash == header.hash
                 && run.next_90k.abs_diff(info.decode_time_90k) <= SEAM_90K
                 && (!info.key || run.zero_us.abs_diff(arrival_zero_us) <= DRIFT_US_MAX)
         });

@@ -71,6 +71,20 @@ impl Lacking {
                     let spans = shared.timeline(&job.site, &stream, range)?.spans;
                     streams.push((stream, spans));
                 }
+                // The range may be here, and the keyframe that it needs not.
+                let lead_in = TimeRange::new(
+                    shared.served.archive.with_lead_in((&job.site, &requested), range)?.start,
+                    range.start,
+                );
+                if !lead_in.is_empty()
+                    && shared
+                        .timeline(&job.site, &requested, lead_in)?
+                        .spans
+                        .iter()
+                        .any(|span| can_be_fetched(&span.what))
+                {
+                    lacking.at_site.push((requested, range));
+                }
                 lacking.add(
                     range,
                     &streams,

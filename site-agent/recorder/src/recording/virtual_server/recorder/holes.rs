@@ -80,7 +80,7 @@ impl HoleFinder {
     /// Takes the next event, and returns those that can be recorded now.
     pub(super) fn push(&mut self, event: CameraEvent) -> Vec<CameraEvent> {
         match &event {
-            CameraEvent::Video(frame) => self.judge(Moment::of(frame), frame.key),
+            CameraEvent::Video(frame) => self.judge(Moment::of(frame)),
             CameraEvent::FramesLost { .. } => self.follows_loss = true,
             CameraEvent::Skipped { .. } => {
                 self.doubt = None;
@@ -112,7 +112,7 @@ impl HoleFinder {
     }
 
     /// Judges the step to the next frame, which isn't among the held events yet.
-    fn judge(&mut self, frame: Moment, is_key: bool) {
+    fn judge(&mut self, frame: Moment) {
         let follows_loss = std::mem::take(&mut self.follows_loss);
         let Some(last) = self.last.replace(frame) else { return };
         let doubt = self.doubt.take();
@@ -129,9 +129,7 @@ impl HoleFinder {
                 self.held.insert(after.unwrap_or(0), CameraEvent::Skipped { detail: PAUSE });
             }
             Some((Doubt::Pause { step_us: pause_us }, _)) => self.note_step(pause_us),
-            Some((Doubt::Stall { before }, _))
-                if is_key && self.is_long(step_us, LOSS_MIN_US, LOSS_FACTOR) =>
-            {
+            Some((Doubt::Stall { before }, _)) if self.is_long(step_us, LOSS_MIN_US, LOSS_FACTOR) => {
                 self.date_back(before);
                 return self.held.push(CameraEvent::Skipped { detail: LOSS });
             }
@@ -144,14 +142,14 @@ impl HoleFinder {
         }
         let wait = |doubt, us: i64| Some((doubt, frame.arrival.boot_us.saturating_add_signed(us)));
         let follows_hole = std::mem::take(&mut self.follows_hole);
-        if is_key && follows_loss && self.is_long(step_us, LOSS_MIN_US, LOSS_FACTOR) {
+        if follows_loss && self.is_long(step_us, LOSS_MIN_US, LOSS_FACTOR) {
             self.held.push(CameraEvent::Skipped { detail: LOSS });
             self.follows_hole = true;
             // A camera that loses packets all the time may slow down, too.
             if follows_hole {
                 self.note_step(step_us);
             }
-        } else if is_key && self.is_long(step_us, PAUSE_MIN_US, PAUSE_FACTOR) {
+        } else if self.is_long(step_us, PAUSE_MIN_US, PAUSE_FACTOR) {
             self.doubt = wait(Doubt::Pause { step_us }, step_us / PAUSE_FACTOR);
         } else {
             self.note_step(step_us);

@@ -353,3 +353,12 @@ fn a_gap_is_entered_to_its_end_with_the_first_frame_after_it() {
     scene.send_live(91_000..91_001, 1);
     assert_eq!(scene.entered_gaps(), [(1000, 61_000, cause), (61_000, 91_000, cause)]);
 }
+
+#[test]
+fn frames_between_a_hole_and_the_next_keyframe_are_kept() {
+    let mut scene = Scene::new();
+    scene.send_live(0..2500, 100);
+    scene.lose_packets();
+    scene.send_live(10_300..12_000, 100);
+    assert_eq!(scene.gaps(), [(2400, 10_300, GapCause::LostPackets)]);
+}

@@ -124,6 +124,7 @@ impl Recorder {
             segment: part.segment,
             part: part.part,
             key: part.key,
+            continues: part.continues,
             data: part.data,
             running_hash: part.running_hash,
             start: part.first_arrival.wall,
