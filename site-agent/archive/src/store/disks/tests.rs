@@ -174,6 +174,7 @@ fn a_temporarily_missing_disk_loses_no_footage() {
     let archive = scene.open();
     record(&archive, &lost, 3).unwrap();
     assert_eq!(archive.ledger(&lost).unwrap().away(), RangeSet::from(0..2));
+    assert!(archive.damage_counts().away >= 2, "a scrub must not pass over them in silence");
 
     let mut checks = self::checks(&archive);
     checks.run_once().unwrap();
