@@ -529,6 +529,8 @@ async fn doubtful_input_is_refused_with_a_spelling_that_is_accepted() {
         let spelt = hub.run(&["coverage", "till-1", "--from", &from, "--to", "+2m"]).await;
         assert!(spelt.out.contains(&format!("2023-11-14 {range}")), "{}{}", spelt.out, spelt.err);
     }
+    let ran = hub.run(&["events", "--from", "14.11.2023 10:13 PM", "--to", "+2m"]).await;
+    assert!(!ran.ok && ran.err.contains("10:13 PM Europe/Berlin"), "{}", ran.err);
     for (since, cause) in [("7", "with a unit"), ("2025-10-26 02:30 Europe/Berlin", "twice")] {
         let ran = hub.run(&["gaps", "--since", since]).await;
         assert!(!ran.ok && ran.err.contains(cause), "{}", ran.err);

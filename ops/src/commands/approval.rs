@@ -104,7 +104,7 @@ impl AskArgs {
         let site = named.first().context("name a camera")?.0;
         ensure!(named.iter().all(|(other, _)| *other == site), "a request is for the cameras of one site");
         let (from_us, to_us) =
-            Range::past(Some(&self.from), self.to.as_deref(), &clock)?.for_site(site, hub, &clock)?;
+            Range::past(Some(&self.from), self.to.as_deref(), &clock)?.at_site(site, hub, &clock)?;
         Ok(ApprovalRequest {
             site: SiteId::new(site)?,
             cameras: named.iter().map(|(_, camera)| (*camera).to_owned()).collect(),

@@ -40,7 +40,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 fn show(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
     let target = args.common.open()?;
     let camera = args.camera.choose(&target)?;
-    let (from, to) = range.for_site(&camera.site, &target, clock)?;
+    let (from, to) = range.at_site(&camera.site, &target, clock)?;
     let path = camera.path(&format!("coverage?from={}&to={}&summary=1", in_query(from), in_query(to)));
     let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &path)?.value;
     ensure!(

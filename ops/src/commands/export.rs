@@ -78,7 +78,7 @@ fn export(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
     let target = args.common.open()?;
     let mut part = PartFile::begin(&args.output, args.force)?;
     let camera = args.camera.choose(&target)?;
-    let range = range.at_site(&camera.site, &target, clock);
+    let range = range.at_site(&camera.site, &target, clock)?;
     export_wait::until_finished(&target, &camera, range);
     let headers = download(&target, &camera, range, args, &mut part)
         .map_err(|error| explain(error, (&target, &camera), range, clock))?;

@@ -50,7 +50,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     let range = args.range.read(&clock)?;
     let camera = args.camera.choose(&target)?;
-    let (from, to) = range.at_site(&camera.site, &target, &clock);
+    let (from, to) = range.at_site(&camera.site, &target, &clock)?;
     let request = NewFetch { stream: camera.stream.clone(), from_us: from, to_us: to };
     let path = format!("/sites/{}/cameras/{}/fetch", camera.site, camera.camera);
     let begun = target.call::<FetchProgress>(Method::POST, &path, Some(&request))?;

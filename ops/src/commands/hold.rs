@@ -114,7 +114,7 @@ impl HoldArgs {
         let range = Range::past_or_future(&self.from, &self.to, clock)?;
         let until = micros(&clock.read("--until", &self.until, Role::Expiry)?);
         ensure!(until > clock.now, "--until is {}, which is in the past", clock.full(until));
-        let (from, to) = range.for_site(&self.site, &self.common.target.open()?, clock)?;
+        let (from, to) = range.at_site(&self.site, &self.common.target.open()?, clock)?;
         Ok((from, to, until))
     }
 }

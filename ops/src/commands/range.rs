@@ -138,21 +138,14 @@ impl Range {
         Ok(self)
     }
 
-    /// Like [`Self::for_site`], with a note on standard error instead of a failure.
-    pub(super) fn at_site(&self, site: &str, daemon: &Client, clock: &Clock) -> (UnixMicros, UnixMicros) {
-        self.for_site(site, daemon, clock)
-            .inspect_err(|why| eprintln!("note: {why}"))
-            .unwrap_or((self.from, self.to))
-    }
-
     /// Returns start and end. Fails if they may mean other moments at `site` than on this machine.
-    pub(super) fn for_site(
+    pub(super) fn at_site(
         &self,
         site: &str,
         daemon: &Client,
         clock: &Clock,
     ) -> anyhow::Result<(UnixMicros, UnixMicros)> {
-        if self.typed.iter().any(|typed| typed.moment.local.is_some()) {
+        if self.has_local_time() {
             match summary_of(site, daemon) {
                 Ok(Some(summary)) => {
                     self.check_zone(site, summary.figures.outlook.time_zone.as_deref(), clock)?
@@ -168,6 +161,30 @@ impl Range {
             bail!("--from: `{time}` is still to come today: write \"today {time}\" or \"yesterday {time}\"");
         }
         Ok((self.from, self.to))
+    }
+
+    /// Like [`Self::at_site`], for a search of several sites. No `sites` stand for all whose zone is known.
+    pub(super) fn at_sites(
+        &self,
+        sites: &[String],
+        daemon: &Client,
+        clock: &Clock,
+    ) -> anyhow::Result<(UnixMicros, UnixMicros)> {
+        for site in sites {
+            self.at_site(site.trim(), daemon, clock)?;
+        }
+        if sites.is_empty() && self.has_local_time() {
+            for summary in &daemon.fetch_pages::<SiteList>("/sites")?.sites {
+                if let Some(zone) = &summary.figures.outlook.time_zone {
+                    self.check_zone(summary.site.as_str(), Some(zone), clock)?;
+                }
+            }
+        }
+        Ok((self.from, self.to))
+    }
+
+    fn has_local_time(&self) -> bool {
+        self.typed.iter().any(|typed| typed.moment.local.is_some())
     }
 
     /// `of_site` is the name of the site's zone, if that is known.

@@ -97,7 +97,8 @@ impl CreateArgs {
         let [camera, from, to, note @ ..] = parts.as_slice() else {
             bail!("write a camera, a start and an end, as in door,14:05,+2m")
         };
-        let (from_us, to_us) = Range::past(Some(from), Some(to), clock)?.at_site(&self.site, daemon, clock);
+        let (from_us, to_us) =
+            Range::past(Some(from), Some(to), clock)?.at_site(&self.site, daemon, clock)?;
         Ok(Clip { camera: (*camera).to_owned(), from_us, to_us, note: note.concat() })
     }
 
@@ -108,8 +109,11 @@ impl CreateArgs {
         };
         let until = self.hold_until.as_ref().map(|until| clock.read("--hold-until", until, Role::Expiry));
         let hold_until_us = until.transpose()?.as_ref().map(micros);
-        let (from_us, to_us) =
-            if self.clips.is_empty() { range.at_site(&self.site, daemon, clock) } else { Default::default() };
+        let (from_us, to_us) = if self.clips.is_empty() {
+            range.at_site(&self.site, daemon, clock)?
+        } else {
+            Default::default()
+        };
         Ok(NewExport {
             cameras: self.cameras.clone(),
             clips: self.clips.iter().map(clip).collect::<anyhow::Result<_>>()?,

@@ -112,9 +112,9 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         CameraArgs::new(camera, args.site.first().cloned(), args.stream.clone()).choose(&daemon)
     });
     let stream = stream.transpose()?;
-    let range = match (&stream, args.site.as_slice()) {
-        (Some(SelectedStream { site, .. }), _) | (None, [site]) => range.at_site(site, &daemon, &clock),
-        (None, _) => (range.from, range.to),
+    let range = match &stream {
+        Some(SelectedStream { site, .. }) => range.at_site(site, &daemon, &clock)?,
+        None => range.at_sites(&args.site, &daemon, &clock)?,
     };
     let listing = Listing { args, daemon, clock, range };
     match (&stream, args.kinds().as_slice()) {

@@ -238,10 +238,9 @@ fn conditions(query: &str) -> Result<Vec<Condition>, ApiError> {
     if typed.len() > CONDITIONS_MAX {
         return Err(ApiError::invalid("where", format!("a search has at most {CONDITIONS_MAX} conditions")));
     }
-    typed
-        .iter()
-        .map(|(_, text)| text.parse().map_err(|why: String| ApiError::invalid("where", why)))
-        .collect()
+    let read = typed.iter().map(|(_, text)| text.parse()).collect::<Result<Vec<Condition>, String>>();
+    read.and_then(|conditions| Condition::check_together(&conditions).map(|()| conditions))
+        .map_err(|why| ApiError::invalid("where", why))
 }
 
 /// Forms send the fields that were left empty, too.

@@ -171,6 +171,20 @@ impl Condition {
         }
     }
 
+    /// Refuses two values for one field, as in `a=7` with `a=8`. Whoever writes that means either, and no event has both.
+    pub fn check_together(conditions: &[Self]) -> Result<(), String> {
+        let equalities: Vec<_> =
+            conditions.iter().filter(|one| SIGNS[one.sign].1 == [Ordering::Equal]).collect();
+        for one in &equalities {
+            if let Some(other) =
+                equalities.iter().find(|other| other.field == one.field && !one.is_met_by(&other.value))
+            {
+                return Err(format!("no event meets both `{one}` and `{other}`: search for each in turn"));
+            }
+        }
+        Ok(())
+    }
+
     pub fn is_met_in(&self, fields: &Fields) -> bool {
         fields.get(&self.field).is_some_and(|value| self.is_met_by(&value.to_string()))
     }
@@ -297,5 +311,16 @@ mod tests {
             let refusal = typed.parse::<Condition>().unwrap_err();
             assert!(refusal.contains(advice), "{refusal}");
         }
+    }
+
+    #[test]
+    fn two_values_for_one_field_are_refused() {
+        let check = |typed: [&str; 2]| Condition::check_together(&typed.map(|one| one.parse().unwrap()));
+        assert!(check(["a=7", "a=8"]).unwrap_err().contains("`a=7` and `a=8`"));
+        assert!(
+            [["a=7", "a=007"], ["a=7", "b=8"], ["a!=7", "a!=8"]]
+                .into_iter()
+                .all(|typed| check(typed).is_ok())
+        );
     }
 }
