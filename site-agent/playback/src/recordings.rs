@@ -82,12 +82,13 @@ fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Res
         };
         let Some(contents) = contents else { continue };
         let is_open = is_open && wire::clock::wall().since(span.end) < ABANDONED_AFTER;
-        let own =
+        let mut own =
             Recording { is_open, ..recording(footage, timeline, (ledger, *number), contents, span.time()) };
         let mut lead_in = lead_in(footage, timeline, ledger, &own, recordings.last());
         let mut has_key = true;
         lead_in.retain_mut(|earlier| keep_in_sight(earlier, &footage.sight, &mut has_key));
         if let Some(first) = lead_in.first() {
+            own.shown.start = own.fragments.first().map_or(own.shown.start, |fragment| fragment.start);
             // The lead-in takes the place of what another recorder has of its time.
             recordings.retain(|other| other.shown.start < first.shown.start);
             if let Some(last) = recordings.last_mut() {
