@@ -8,7 +8,6 @@ use api::footage::SiteFigures;
 use api::names::SiteNames;
 use api::status::{Interruption, NodeState, ReportedStream, SiteLink, TOO_OLD, human};
 use cluster::cameras::{is_recorder_down, site_names, site_statuses};
-use custody::keepers::streams_with_losses;
 use decide::CameraId;
 use decide::recording::{OutageCause, RecordedBy};
 use serve::{CameraInfo, CameraInfoSource, FootageSummary, SiteStatus, StreamInfo};
@@ -54,10 +53,10 @@ impl CameraInfoSource for HubView {
             }
         }
         // Their timelines must say that their footage is lost with a node.
-        for (name, site) in state.sites().iter().filter(|(_, site)| site.losses.has_periods()) {
-            streams.extend(
-                streams_with_losses(site).map(|stream| ((name.clone(), stream), FootageSummary::default())),
-            );
+        for name in state.sites().keys() {
+            let lost =
+                self.keepers().into_iter().flat_map(|keepers| keepers.streams_with_losses(&state, name));
+            streams.extend(lost.map(|stream| ((name.clone(), stream), FootageSummary::default())));
         }
         streams
     }

@@ -17,7 +17,7 @@ use timeline::runs::SiteRunIndex;
 use timeline::{Availability, availability};
 use wire::{StreamId, TimeRange};
 
-use crate::keepers::{Keepers, streams_with_losses};
+use crate::keepers::Keepers;
 
 /// The longest range for which a timeline is computed; for longer ones only segments are counted.
 const TIMELINE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
@@ -35,7 +35,7 @@ impl HeldFootage {
     pub(super) fn streams(&self, state: &ControlState, site: &SiteId) -> BTreeSet<StreamId> {
         let recorded =
             self.archive.streams().into_iter().filter(|(of, _)| of == site).map(|(_, stream)| stream);
-        recorded.chain(state.site(site).into_iter().flat_map(streams_with_losses)).collect()
+        recorded.chain(self.keepers.streams_with_losses(state, site)).collect()
     }
 
     pub(super) fn covered(

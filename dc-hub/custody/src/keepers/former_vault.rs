@@ -3,7 +3,7 @@
 //! A node that starts with another vault, such as an empty one, knows by this what it has lost and what had expired. It notes the
 //! loss in the log, and doesn't take expired footage back from the sites.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use decide::control::ControlCommand;
 use decide::control::losses::{ForgottenTime, LossCommand};
 use serde::{Deserialize, Serialize};
 use service::workers::Worker;
-use wire::{SiteId, UnixMicros, VaultId};
+use wire::{SiteId, StreamId, UnixMicros, VaultId};
 
 use super::inventory::LedgerInventory;
 use super::{Keepers, NOT_COMMITTED, oldest};
 
 /// In `control.dir`.
-const FILE: &str = "vault.zst";
+const FILE: &str = "own-vault.zst";
 /// Footage that has expired within this time before the vault is lost may come back, until it expires again.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 /// A large vault is written down less often: after this many times as long as that takes.
@@ -30,6 +30,8 @@ const SAVE_INTERVAL_MAX: Duration = Duration::from_secs(60);
 struct Contents {
     /// The start of the oldest footage of each site.
     since: BTreeMap<SiteId, UnixMicros>,
+    /// The streams of each site.
+    streams: BTreeMap<SiteId, BTreeSet<StreamId>>,
     /// The ledgers of each site of which footage is deleted.
     deleted: BTreeMap<SiteId, Vec<LedgerInventory>>,
 }
@@ -66,6 +68,10 @@ impl FormerVault {
         }
     }
 
+    pub(super) fn streams(&self, site: &SiteId) -> impl Iterator<Item = &StreamId> {
+        self.contents.streams.get(site).into_iter().flatten()
+    }
+
     /// Returns the ledgers of a site of which it had deleted footage.
     pub(super) fn deleted(&self, site: &SiteId) -> Vec<LedgerInventory> {
         self.contents.deleted.get(site).cloned().unwrap_or_default()
@@ -75,7 +81,10 @@ impl FormerVault {
 impl Contents {
     /// Reads this node's index, so it blocks.
     fn of(keepers: &Keepers) -> Result<Self, String> {
-        let mut contents = Self { since: oldest::own(keepers, ())?.since, deleted: BTreeMap::new() };
+        let mut contents = Self { since: oldest::own(keepers, ())?.since, ..Self::default() };
+        for (site, stream) in keepers.vault.archive().streams() {
+            contents.streams.entry(site).or_default().insert(stream);
+        }
         let ledgers = keepers.vault.archive().map_ledgers(|ledger, record| {
             Some((record.site().ok()?, LedgerInventory::of(ledger, record)?.only_deleted()?))
         });
@@ -90,7 +99,7 @@ impl Contents {
         let deleted = |contents: &Self| {
             Vec::from_iter(contents.deleted.values().flatten().map(LedgerInventory::deleted_count))
         };
-        self.since == other.since && deleted(self) == deleted(other)
+        self.since == other.since && self.streams == other.streams && deleted(self) == deleted(other)
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use archive::{LedgerRecord, VaultArchive};
 use decide::NodeId;
 use decide::control::losses::{DiskReport, ForgottenTime, LOST_RUNS_MAX, LossCommand, NodeLoss};
-use decide::control::{ControlCommand, ControlState, FootagePeriod, SiteRecord};
+use decide::control::{ControlCommand, ControlState, FootagePeriod};
 use service::workers::Worker;
 use timeline::coverage::{Losses, LostPeriod};
 use wire::session::disk_contents::DiskContents;
@@ -81,15 +81,6 @@ pub(super) fn times_without_entries(archive: &VaultArchive) -> BTreeMap<SiteId, 
     times
 }
 
-/// The streams that the log lists for a site with losses. No node may have an entry of them any more.
-pub fn streams_with_losses(site: &SiteRecord) -> impl Iterator<Item = StreamId> {
-    let cameras = site.cameras.iter().filter(|_| !site.losses.is_empty());
-    cameras.flat_map(|(id, camera)| {
-        let names = std::iter::once("main").chain(camera.sub_rate.map(|_| "sub"));
-        names.filter_map(|name| StreamId::new(id.local(), name).ok())
-    })
-}
-
 /// The latest ended runs of a holder of which the hub lacks footage, and that aren't among those that it still has.
 fn lost_runs(
     archive: &VaultArchive,
@@ -150,6 +141,22 @@ pub(super) async fn enter_reports(keepers: &Keepers, worker: &Worker) {
 }
 
 impl Keepers {
+    /// Returns the streams of a site that lost vaults have had, since no node may have an entry of them any more. The log lists
+    /// only the cameras of sites with a standby.
+    pub fn streams_with_losses(&self, state: &ControlState, name: &SiteId) -> BTreeSet<StreamId> {
+        let Some(site) = state.site(name).filter(|site| site.losses.has_periods()) else {
+            return BTreeSet::new();
+        };
+        let listed = site.cameras.iter().flat_map(|(id, camera)| {
+            let names = std::iter::once("main").chain(camera.sub_rate.map(|_| "sub"));
+            names.filter_map(|name| StreamId::new(id.local(), name).ok())
+        });
+        let last_words = site.losses.nodes.keys().filter_map(|node| self.last_word(*node, name));
+        let of_removed = last_words.flatten().map(|known| known.ledger.stream);
+        let own = self.former_vault.iter().flat_map(|former| former.streams(name)).cloned();
+        listed.chain(of_removed).chain(own).collect()
+    }
+
     /// Call it once the holder has sent all its entries, which say what it has deleted. `short` has the ledgers of which it has
     /// offered fewer entries than the hub has, each with the seq at which it ends there.
     pub fn note_disk(

@@ -62,7 +62,7 @@ use wire::session::disk_contents::DiskContents;
 
 use crate::cases::Cases;
 use crate::storage::{Keeping, Storage};
-pub use lost::{Holder, losses_of, streams_with_losses};
+pub use lost::{Holder, losses_of};
 pub use oldest::Oldest;
 
 /// For questions that hold up a site or other questions.
