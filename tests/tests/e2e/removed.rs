@@ -61,6 +61,7 @@ fn a_closed_shop_is_removed_and_opens_again_with_a_new_certificate() {
 }
 
 #[test]
+#[ignore = "long: a minute or more; ops/test.sh --long"]
 fn footage_that_only_the_site_has_is_named_and_fetched_before_its_removal() {
     let safe = CameraPlan { replicate: ReplicationMode::OnDemand, ..camera("safe") };
     play(&[site("shop-1", vec![safe])], &QUICK, |scene| {

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use api::status::UnsentFootage;
+use archive::{ArchiveReader, LedgerRecord};
 use cluster::relay::call;
 use sender::reconcile::{BacklogCache, LinkConditions, PlannerSide};
 use serde::{Deserialize, Serialize};
 use wire::time::rfc3339_seconds;
-use wire::{OriginId, SiteId, UnixMicros};
+use wire::{LedgerId, OriginId, Seq, SiteId, UnixMicros};
 
 use super::{Keepers, losses_of};
 
@@ -43,13 +44,22 @@ pub(super) fn survey(keepers: &Keepers, site: SiteId) -> Result<OnlyAtSite, Stri
         return Ok(OnlyAtSite { known, untold_since: None });
     }
     let ledgers = archive.map_site_ledgers(&site, |ledger, record| {
-        let is_open = !record.ended && !link.lost_runs.contains_key(&ledger.origin);
-        record.is_recorded_by_site().then_some(is_open.then_some(UnixMicros(record.last_us)))
+        record.is_recorded_by_site().then(|| (ledger.clone(), record.clone()))
     });
     if ledgers.is_empty() && keepers.log.state().site(&site).is_some_and(|known| !known.cameras.is_empty()) {
         return Err("it has no list of the site's recordings".to_owned());
     }
-    Ok(OnlyAtSite { known, untold_since: ledgers.into_iter().flatten().min() })
+    let open = ledgers.iter().filter(|(ledger, record)| {
+        !link.lost_runs.contains_key(&ledger.origin) && !has_ended(&archive, ledger, record)
+    });
+    Ok(OnlyAtSite { known, untold_since: open.map(|(_, record)| UnixMicros(record.last_us)).min() })
+}
+
+/// Whether no footage follows the ledger's entries. A recorder that is stopped says so in its last entry, and only its next run
+/// ends the ledger.
+fn has_ended(archive: &ArchiveReader, ledger: &LedgerId, record: &LedgerRecord) -> bool {
+    let last = record.next.checked_sub(1).and_then(|seq| archive.ending_at(ledger, Seq(seq)).ok().flatten());
+    record.ended || last.is_some_and(|(_, ending)| ending.stopped_us.is_some() || ending.removed)
 }
 
 impl Keepers {

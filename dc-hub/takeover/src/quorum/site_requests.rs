@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use api::control::{DeletionBody, HostName, Internal, RequestOutcome, SiteRequest, SiteRequestBody};
+use cluster::cameras::is_recorder_down;
 use control_log::ProposeError;
 use decide::authority::AuthorityState;
 use decide::control::{
@@ -135,7 +136,10 @@ impl Quorum {
         };
         let is_back =
             matches!(site.authority, AuthorityState::Healing { .. } | AuthorityState::Failback { .. });
-        is_back || verdict.is_some_and(at_home)
+        // A verdict has the facts of its beginning, and a recorder is still heard when it says goodbye.
+        let snapshot = self.cameras().latest();
+        let cameras = snapshot.sites.get(name).into_iter().flat_map(|cameras| cameras.values());
+        is_back || (verdict.is_some_and(at_home) && !is_recorder_down(site, cameras))
     }
 
     /// Assigns the first preferred host that is eligible as the site's standby.
