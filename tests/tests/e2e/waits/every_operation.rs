@@ -143,6 +143,8 @@ fn evidence(sweep: &mut Sweep, stage: &Stage) -> anyhow::Result<()> {
     let (nothing, range) = (&Value::Null, json!({ "from_us": stage.from, "to_us": stage.to }));
     let mut case = range.clone();
     (case["cameras"], case["case"]) = (json!(["till-1"]), json!({ "number": "7", "reason": "burglary" }));
+    // A hold would keep the footage whatever the other operations do.
+    case["no_hold"] = json!(true);
     let mut masked = case.clone();
     masked["masking"] =
         json!({ "mode": "hide", "masks": [{ "moments": [{ "at_us": stage.from, "edges": [0, 0, 1, 1] }] }] });

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use api::footage::Job;
 use api::status::human;
-use timeline::coverage::{CoverageState, Span, SpanKind, Viewpoint};
+use timeline::coverage::{CoverageState, GapCause, Span, SpanKind, Viewpoint};
 use wire::clock::{now, wall};
 use wire::{RangeSet, ReplicationMode, StreamId, TimeRange, UnixMicros};
 
@@ -120,7 +120,8 @@ impl Lacking {
                 self.at_site.push((stream.clone(), range));
             }
             self.is_unfinished |= (is_recent && !open.is_empty()) || (may_report && !pending.is_empty());
-            unreported = unreported.union(&pending);
+            let down = wanted_where(&|what| what.reason().0 == Some(GapCause::HostDown));
+            unreported = unreported.union(&pending).difference(&down);
             wanted = wanted.difference(&here.union(&open).union(&from_site));
             unreported = unreported.intersection(&wanted);
             wanted = with_pictures(&wanted);
@@ -201,7 +202,7 @@ async fn fetch(
 
 #[cfg(test)]
 mod tests {
-    use timeline::coverage::{GapCause, RecordingCompleteness};
+    use timeline::coverage::RecordingCompleteness;
     use wire::{LedgerId, OriginId, SegmentNumber, Seq};
 
     use super::*;
@@ -261,6 +262,7 @@ mod tests {
     #[test]
     fn a_site_that_is_away_is_waited_for_briefly_and_only_where_no_stream_has_footage() {
         assert_eq!(lacking("rp", "rr", 21, false), (vec![], false));
+        assert_eq!(lacking("pp", "-r", 21, false), (vec![], false));
         assert_eq!(lacking("rp", "rp", 21, false), (vec![], true));
         assert_eq!(lacking("tp", "tp", 81, false), (vec![], false));
     }

@@ -16,6 +16,8 @@ use crate::http::error::ApiError;
 /// What has become of one stream of a camera or clip.
 pub(super) struct StreamOutcome {
     in_file: RangeSet,
+    /// The gaps in which the recorder was down. They explain that time also for a stream that no standby has taken over.
+    recorder_down: RangeSet,
     left_out: Vec<LeftOut>,
 }
 
@@ -29,7 +31,12 @@ impl StreamOutcome {
             Some(LeftOut::new(camera, time(gap), reason, &gap.detail))
         });
         let whole = times([TimeRange::new(UnixMicros(report.from_us), UnixMicros(report.to_us))]);
-        Self { in_file: whole.difference(&times(report.gaps.iter().map(time))), left_out: left_out.collect() }
+        let down = report.gaps.iter().filter(|gap| gap.cause.as_deref() == Some("host_down"));
+        Self {
+            recorder_down: times(down.map(time)),
+            in_file: whole.difference(&times(report.gaps.iter().map(time))),
+            left_out: left_out.collect(),
+        }
     }
 
     fn without_file(stream: &StreamId, Exportable { here, mut left_out }: Exportable) -> Self {
@@ -37,7 +44,7 @@ impl StreamOutcome {
         left_out.extend(
             periods(&here).map(|time| LeftOut::new(stream.camera(), time, Omission::NoFile, &detail)),
         );
-        Self { in_file: RangeSet::new(), left_out }
+        Self { in_file: RangeSet::new(), recorder_down: RangeSet::new(), left_out }
     }
 }
 
@@ -50,13 +57,16 @@ impl PartOutcome {
         let made = cut_copy.filter(|copy| copy.file.is_some());
         let in_cut_copy = times(made.map(|copy| TimeRange::new(copy.from_us, copy.to_us)));
         let mut settled = self.0.iter().fold(RangeSet::new(), |all, stream| all.union(&stream.in_file));
+        let down = self.0.iter().fold(RangeSet::new(), |all, stream| all.union(&stream.recorder_down));
         let mut all = Vec::new();
         for (index, stream) in self.0.iter().enumerate() {
             for one in &stream.left_out {
                 let time = times([one.time()]);
                 let mut lacking = time.difference(&settled);
-                if one.reason == Omission::Withheld {
-                    lacking = lacking.difference(&in_cut_copy);
+                match one.reason {
+                    Omission::Withheld => lacking = lacking.difference(&in_cut_copy),
+                    Omission::Unreported => lacking = lacking.difference(&down),
+                    _ => {}
                 }
                 if index > 0 {
                     lacking = with_pictures(&lacking);
@@ -134,6 +144,7 @@ mod tests {
             left_out.iter().map(|&(from, to, reason)| LeftOut::new("till", time(from, to), reason, ""));
         StreamOutcome {
             in_file: times(in_file.iter().map(|&(from, to)| time(from, to))),
+            recorder_down: RangeSet::new(),
             left_out: left_out.collect(),
         }
     }
@@ -178,5 +189,14 @@ mod tests {
             [(time(3000, 4000), Omission::AtSite), (time(7000, 7100), Omission::Withheld)]
         );
         assert_eq!(left_out(vec![stream(&[], &lacking)], Some(&CutCopy { file: None, ..copy })).len(), 3);
+    }
+
+    #[test]
+    fn the_gap_of_a_takeover_in_one_stream_explains_what_is_unreported_of_another() {
+        let main = || stream(&[], &[(0, 9000, Omission::Unreported)]);
+        let sub = || stream(&[(0, 3000), (5000, 9000)], &[]);
+        assert_eq!(left_out(vec![main(), sub()], None), [(time(3000, 5000), Omission::Unreported)]);
+        let taken_over = StreamOutcome { recorder_down: times([time(3000, 5000)]), ..sub() };
+        assert_eq!(left_out(vec![main(), taken_over], None), []);
     }
 }
