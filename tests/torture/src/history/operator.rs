@@ -200,9 +200,9 @@ fn make_case(
         let middle = period.from.midpoint(period.to);
         let clips = [(period.from, middle), (middle, period.to)]
             .map(|(from, to)| json!({ "camera": CAMERA, "from_us": from, "to_us": to }));
-        json!({ "clips": clips, "stills": [{ "camera": CAMERA, "at_us": middle }], "case": case })
+        json!({ "clips": clips, "stills": [{ "camera": CAMERA, "at_us": middle }], "case": case, "no_hold": true })
     } else {
-        json!({ "cameras": [CAMERA], "from_us": period.from, "to_us": period.to, "case": case })
+        json!({ "cameras": [CAMERA], "from_us": period.from, "to_us": period.to, "case": case, "no_hold": true })
     };
     let job = node.post(&format!("/sites/{site}/exports"), &order)?;
     let id = job["export"]["id"].as_str().context("an export has an id")?.to_owned();
