@@ -59,15 +59,11 @@ impl Counts {
 impl ArchiveReader {
     pub fn damage_counts(&self) -> DamageCounts {
         let counts = &self.inner.damage;
+        // A second guard would wait for a writer that waits for the first.
+        let ledgers = self.inner.ledgers.read();
         DamageCounts {
-            wanted: self
-                .inner
-                .ledgers
-                .read()
-                .values()
-                .map(|record| record.damaged().difference(&record.away()).len())
-                .sum(),
-            away: self.inner.ledgers.read().values().map(|record| record.away().len()).sum(),
+            wanted: ledgers.values().map(|record| record.damaged().difference(&record.away()).len()).sum(),
+            away: ledgers.values().map(|record| record.away().len()).sum(),
             repaired: counts.repaired.load(Ordering::Relaxed),
             given_up: counts.given_up.load(Ordering::Relaxed),
         }
