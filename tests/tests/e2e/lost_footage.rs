@@ -112,15 +112,15 @@ fn footage_that_was_only_on_a_sites_former_disk_is_lost_until_that_disk_is_back(
     });
 }
 
-/// Returns the seconds of a period that the report on all sites calls recorded and missing at the shop.
-fn reported(hub: &Daemon, (from, to): Period) -> anyhow::Result<[f64; 2]> {
+/// Returns the microseconds of a period that the report on all sites calls recorded and missing at the shop.
+fn reported(hub: &Daemon, (from, to): Period) -> anyhow::Result<[i64; 2]> {
     let report = hub.get(&format!("/report?from={}&to={}", from.0, to.0))?;
     let seconds = |key: &str| report["sites"][0][key].as_f64().with_context(|| report.to_string());
-    Ok([seconds("recorded_s")?, seconds("missing_s")?])
+    Ok([seconds("recorded_s")?, seconds("missing_s")?].map(|seconds| (seconds * 1e6).round() as i64))
 }
 
-fn length_s((from, to): Period) -> f64 {
-    to.since(from).as_secs_f64()
+fn length_us((from, to): Period) -> i64 {
+    to.0 - from.0
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn footage_that_a_snapshot_has_undone_or_that_a_revoked_recorder_has_is_missing_
         agent.signal("CONT")?;
         ensure!(copied.success(), "the snapshot wasn't taken");
         let undone = next_segment(hub, "yard-1", "at_site")?;
-        ensure!(reported(hub, undone)? == [length_s(undone), 0.0], "it isn't reported as recorded");
+        ensure!(reported(hub, undone)? == [length_us(undone), 0], "it isn't reported as recorded");
 
         agent.kill()?;
         std::fs::remove_dir_all(&agent.archive)?;
@@ -143,13 +143,13 @@ fn footage_that_a_snapshot_has_undone_or_that_a_revoked_recorder_has_is_missing_
         scene.rig.start_agent(0)?;
         await_all(hub, "yard-1", undone, "disk_lost")?;
         await_all(hub, "yard-1", before, "at_site")?;
-        ensure!(reported(hub, undone)? == [0.0, length_s(undone)], "it is still reported as recorded");
+        ensure!(reported(hub, undone)? == [0, length_us(undone)], "it is still reported as recorded");
 
         agent.kill()?;
         hub.holdfast("revoke shop-1")?;
         await_all(hub, "yard-1", before, "disk_lost")?;
         ensure_listed_as_lost(hub, "yard-1", before)?;
-        ensure!(reported(hub, before)? == [0.0, length_s(before)], "it is still reported as recorded");
+        ensure!(reported(hub, before)? == [0, length_us(before)], "it is still reported as recorded");
         Ok(())
     });
 }
@@ -164,7 +164,7 @@ fn a_node_with_an_empty_vault_knows_what_it_has_lost_and_what_had_expired() {
         hub.holdfast("retention set shop-1 --days 0.0001 --yes")?;
         await_all(hub, "till-1", expired, "expired")?;
         hub.holdfast("retention set shop-1 --days 30 --yes")?;
-        ensure!(reported(hub, expired)? == [length_s(expired), 0.0], "expiry has changed the report");
+        ensure!(reported(hub, expired)? == [length_us(expired), 0], "expiry has changed the report");
         let held = next_segment(hub, "till-1", "recorded")?;
         hold(hub, "till-1", held, false)?;
         await_holds(hub, &["confirmed"])?;
@@ -183,11 +183,11 @@ fn a_node_with_an_empty_vault_knows_what_it_has_lost_and_what_had_expired() {
         await_holds(hub, &["confirmed"])?;
         await_all(hub, "till-1", expired, "expired")?;
         ensure!(
-            reported(hub, expired)? == [length_s(expired), 0.0],
+            reported(hub, expired)? == [length_us(expired), 0],
             "the empty vault has changed the report"
         );
         hub.holdfast("site remove shop-1 --running")?;
-        ensure!(reported(hub, held)? == [length_s(held), 0.0], "the closed shop has left the report");
+        ensure!(reported(hub, held)? == [length_us(held), 0], "the closed shop has left the report");
         Ok(())
     });
 }

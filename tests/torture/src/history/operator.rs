@@ -196,14 +196,18 @@ fn make_case(
 ) -> anyhow::Result<Case> {
     let (has_store, nodes) = (stage.layout.store, stage.hubs.len());
     let case = json!({ "number": now().to_string(), "reason": "theft" });
-    let order = if has_clips {
+    let mut order = if has_clips {
         let middle = period.from.midpoint(period.to);
         let clips = [(period.from, middle), (middle, period.to)]
             .map(|(from, to)| json!({ "camera": CAMERA, "from_us": from, "to_us": to }));
-        json!({ "clips": clips, "stills": [{ "camera": CAMERA, "at_us": middle }], "case": case, "no_hold": true })
+        json!({ "clips": clips, "stills": [{ "camera": CAMERA, "at_us": middle }], "case": case })
     } else {
-        json!({ "cameras": [CAMERA], "from_us": period.from, "to_us": period.to, "case": case, "no_hold": true })
+        json!({ "cameras": [CAMERA], "from_us": period.from, "to_us": period.to, "case": case })
     };
+    // The model has only the holds that the history places. The last release places none for a case, and lacks the key.
+    if node.is_current() {
+        order["no_hold"] = true.into();
+    }
     let job = node.post(&format!("/sites/{site}/exports"), &order)?;
     let id = job["export"]["id"].as_str().context("an export has an id")?.to_owned();
     eventually("the case has its copies", CASE_READY_WITHIN, || {
