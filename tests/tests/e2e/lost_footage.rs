@@ -182,10 +182,7 @@ fn a_node_with_an_empty_vault_knows_what_it_has_lost_and_what_had_expired() {
         await_all(hub, "till-1", held, "recorded")?;
         await_holds(hub, &["confirmed"])?;
         await_all(hub, "till-1", expired, "expired")?;
-        ensure!(
-            reported(hub, expired)? == [length_us(expired), 0],
-            "the empty vault has changed the report"
-        );
+        ensure!(reported(hub, expired)? == [length_us(expired), 0], "the empty vault has changed the report");
         hub.holdfast("site remove shop-1 --running")?;
         ensure!(reported(hub, held)? == [length_us(held), 0], "the closed shop has left the report");
         Ok(())
