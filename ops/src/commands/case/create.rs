@@ -53,8 +53,8 @@ pub struct CreateArgs {
     /// Leave out what is on a hub node that is down, instead of refusing; the exit status is 1 if anything is left out
     #[arg(long)]
     incomplete: bool,
-    /// Has no effect: a case always adds another stream where the main stream lacks footage
-    #[arg(long, hide = true)]
+    /// Add another stream where the main stream lacks footage, as every case does
+    #[arg(long)]
     other_streams: bool,
     /// Download the case as this ZIP file when it is ready
     #[arg(short, long = "output", value_name = "FILE")]
