@@ -55,6 +55,7 @@ pub(crate) fn read(
             _ => add_extent(history, LedgerId { origin, stream: stream.clone() }, record, extent),
         }
     }
+    join_expired(history);
     let mut unreadable = Vec::new();
     for (origin, extents) in footage {
         let ledger = LedgerId { origin, stream: stream.clone() };
@@ -96,6 +97,7 @@ pub(crate) fn add_pruned(
             add_extent(history, ledger, &LedgerState::of(&record), extent);
         }
     }
+    join_expired(history);
     history.card_gaps.sort_by_key(|gap| gap.start);
     Ok(())
 }
@@ -136,7 +138,7 @@ fn add_extent(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerStat
     match extent.kind {
         Some(ExtentKind::Segments(_)) => {
             let acked = in_ranges(&record.acked_ranges, Seq(seqs.start));
-            add_joined(&mut history.pruned, PrunedFootage { ledger, seqs, start, end, acked, by_site });
+            history.pruned.push(PrunedFootage { ledger, seqs, start, end, acked, by_site });
         }
         Some(ExtentKind::Gap(gap)) => {
             writer.add_gap(history, GapEntry { start, end, cause: gap.cause(), detail: gap.detail, by_site });
@@ -151,21 +153,30 @@ fn add_extent(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerStat
     }
 }
 
-/// Adds pruned footage, as a part of the footage before it if it continues that. So a year costs no more than its outages.
-fn add_joined(all: &mut Vec<PrunedFootage>, new: PrunedFootage) {
-    let continues = |last: &&mut PrunedFootage| {
-        last.end == new.start
-            && last.seqs.end <= new.seqs.start
-            && last.acked == new.acked
-            && last.ledger == new.ledger
-    };
-    match all.last_mut().filter(continues) {
-        Some(last) => {
-            last.end = new.end;
-            last.seqs.end = new.seqs.end;
-        }
-        None => all.push(new),
+/// Joins pruned footage that continues other footage, so that a year costs no more than its outages. Footage that was lost stays
+/// apart, since the times of such a deletion may span footage that it doesn't name.
+fn join_expired(history: &mut StreamHistory) {
+    let mut lost = BTreeMap::<&LedgerId, RangeSet>::new();
+    for gone in history.gone.iter().filter(|gone| gone.cause != proto::GapCause::Expired) {
+        let all = lost.entry(&gone.ledger).or_default();
+        gone.seqs.iter().for_each(|seqs| all.insert(seqs));
     }
+    let is_lost = |footage: &PrunedFootage| {
+        lost.get(&footage.ledger).is_some_and(|lost| lost.contains(footage.seqs.end.saturating_sub(1)))
+    };
+    history.pruned.dedup_by(|next, last| {
+        let continues = last.end == next.start
+            && last.seqs.end <= next.seqs.start
+            && last.acked == next.acked
+            && last.ledger == next.ledger
+            && !is_lost(last)
+            && !is_lost(next);
+        if continues {
+            last.end = next.end;
+            last.seqs.end = next.seqs.end;
+        }
+        continues
+    });
 }
 
 /// Returns the seqs of the entries whose state may differ from that of their predecessor.
