@@ -12,6 +12,7 @@ use crate::sheet::row::{Row, is_formula_error, letters};
 
 /// A column is judged by this many of its different values. One of kinds has fewer.
 const VALUES_MAX: usize = 64;
+const AMOUNT_ENDINGS: &[&str] = &["amount", "total", "sum", "price", "betrag", "summe", "preis"];
 const KINDS: &[&str] = &[
     "sale",
     "refund",
@@ -76,7 +77,7 @@ pub(super) fn find(columns: &[JournalColumn], rows: &[Row], usual_kind: &str) ->
 }
 
 /// Returns a mistake for each field that has the error of a formula, such as `#DIV/0!`, or other text among amounts. A
-/// field has amounts if most of its values are numbers, or if one has a fraction.
+/// field has amounts if a value has a fraction, or if its name says so. Whole numbers alone may be those of cashiers or tills.
 pub(super) fn text_among_numbers(columns: &[JournalColumn], entries: &[JournalEntry]) -> Vec<String> {
     let doubt = |column: &JournalColumn| {
         let name = column.field.as_deref().filter(|_| !column.is_chosen)?;
@@ -93,8 +94,9 @@ pub(super) fn text_among_numbers(columns: &[JournalColumn], entries: &[JournalEn
                 None => {}
             }
         }
-        let (line, text) =
-            texts.iter().find(|(_, text)| has_fraction || texts.len() < numbers || is_formula_error(text))?;
+        let has_amounts =
+            has_fraction || numbers > 0 && AMOUNT_ENDINGS.iter().any(|ending| name.ends_with(ending));
+        let (line, text) = texts.iter().find(|(_, text)| has_amounts || is_formula_error(text))?;
         let header = &column.header;
         Some(format!(
             "`{header}` is text in {} of {} rows, such as `{}` on line {line}, and a search by amount misses those: \

@@ -41,10 +41,11 @@ fn text_in_a_column_of_amounts_is_refused_unless_the_column_is_named_a_field() {
         (["5", "#DIV/0!", "6"], "`total` is text in 1 of 3 rows, such as `#DIV/0!` on line 3,"),
         (["#N/A", "#N/A", "6"], "such as `#N/A` on line 2,"),
         (["open", "open", "6,50"], "such as `open` on line 2,"),
+        (["5", "open", "6"], "such as `open` on line 3,"),
     ] {
         let rows = totals
             .iter()
-            .zip(["7", "Jana", "Mia"])
+            .zip(["7", "8", "Mia"])
             .map(|(total, cashier)| format!("2026-11-22 09:00;{total};{cashier}\n"));
         let text = format!("time;total;cashier\n{}", rows.collect::<String>());
         let refusal = read(&text, &JournalOptions::default()).unwrap_err();
