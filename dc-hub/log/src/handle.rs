@@ -74,6 +74,7 @@ impl ControlLog {
         Ok(match request {
             Request::Append(rpc) => {
                 leader(&rpc.vote)?;
+                self.watched().note_leader();
                 let (term, was_found) = (rpc.vote.leader_id().term, self.rollbacks().went_back());
                 let answer = raft.append_entries(rpc).await.map_err(stopped)?;
                 if was_found && answer.is_ok() {

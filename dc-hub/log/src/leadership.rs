@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use decide::{NodeId, Term};
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::{Instant, RaftMetrics};
+use openraft::{Instant as _, RaftMetrics};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -33,16 +33,30 @@ pub(crate) struct WatchChannels {
     pub(crate) stopped: watch::Sender<Option<String>>,
     /// Why the other nodes exclude this one.
     pub(crate) excluded: watch::Sender<Option<String>>,
+    /// When this node last led with a majority, or heard from another leader.
+    last_led: parking_lot::Mutex<Option<Instant>>,
 }
 
 impl WatchChannels {
     pub(crate) fn publish_metrics(&self, metrics: &RaftMetrics<Types>, lease: Duration) {
-        replace(&self.leadership, leadership(metrics, lease));
+        let now = leadership(metrics, lease);
+        if now.leader == Some(NodeId(metrics.id)) {
+            self.note_leader();
+        }
+        replace(&self.leadership, now);
         let nodes = metrics.membership_config.nodes();
         replace(&self.members, nodes.map(|(id, replica)| (NodeId(*id), replica.member.clone())).collect());
         if let Err(why) = &metrics.running_state {
             self.stop(why.to_string());
         }
+    }
+
+    pub(crate) fn note_leader(&self) {
+        *self.last_led.lock() = Some(wire::clock::now());
+    }
+
+    pub(crate) fn had_leader_within(&self, time: Duration) -> bool {
+        self.last_led.lock().is_some_and(|at| wire::clock::since(at) < time)
     }
 
     pub(crate) fn stop(&self, why: String) {

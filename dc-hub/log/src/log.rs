@@ -128,6 +128,10 @@ impl ControlLog {
         &self.0.arrived_pieces
     }
 
+    pub(crate) fn watched(&self) -> &WatchChannels {
+        &self.0.watched
+    }
+
     /// Whether there is a log in this folder.
     pub fn exists(dir: &Path) -> bool {
         dir.join("CURRENT").exists()

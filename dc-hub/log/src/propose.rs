@@ -3,6 +3,8 @@
 //! The leader adds its timestamp. Errors only tell whether a command was committed; whether it was refused is
 //! in [`CommittedProposal::outcome`].
 
+use std::time::Instant;
+
 use decide::NodeId;
 use decide::control::ControlCommand;
 use openraft::errors::{ClientWriteError, RaftError};
@@ -10,19 +12,46 @@ use openraft::errors::{ClientWriteError, RaftError};
 use crate::error::ProposeError;
 use crate::log::ControlLog;
 use crate::message::{CommittedProposal, Request, Response};
+use crate::options::RaftTimeouts;
 use crate::peer_client::CallError;
 use crate::peers::PeerError;
 use crate::raft::TimestampedCommand;
 
 impl ControlLog {
-    /// Proposes a command and waits until the leader has applied it.
+    /// Proposes a command and waits until the leader has applied it. It waits out an election, or a leader's pause.
     pub async fn propose(&self, command: ControlCommand) -> Result<CommittedProposal, ProposeError> {
         check_proposal(self.me(), &command)?;
         let within = self.timing().propose;
-        match tokio::time::timeout(within, self.propose_somewhere(command)).await {
+        match tokio::time::timeout(within, self.propose_through_election(command)).await {
             Ok(done) => done,
             Err(_) => Err(ProposeError::Unknown(format!("not committed within {within:?}"))),
         }
+    }
+
+    /// Repeats a proposal that found no leader, and so had no effect, for as long as a new one may be about to be elected.
+    async fn propose_through_election(
+        &self,
+        command: ControlCommand,
+    ) -> Result<CommittedProposal, ProposeError> {
+        let began = wire::clock::now();
+        let mut leadership = self.leadership();
+        loop {
+            let result = self.propose_somewhere(command.clone()).await;
+            let found_no_leader =
+                matches!(result, Err(ProposeError::NoLeader | ProposeError::Unreachable(_)));
+            if !found_no_leader || !self.expects_leader(began) {
+                return result;
+            }
+            // A follower isn't told when its leader has a majority again, or can be reached again.
+            let _ = tokio::time::timeout(self.timing().heartbeat, leadership.changed()).await;
+        }
+    }
+
+    /// Whether a leader was heard of lately, and a proposal that `began` then has time for another attempt. So a node that has long
+    /// been without a majority refuses at once.
+    fn expects_leader(&self, began: Instant) -> bool {
+        let RaftTimeouts { propose, election_max, .. } = *self.timing();
+        self.watched().had_leader_within(propose) && wire::clock::since(began) + election_max < propose
     }
 
     async fn propose_somewhere(&self, command: ControlCommand) -> Result<CommittedProposal, ProposeError> {

@@ -79,6 +79,36 @@ async fn an_isolated_leader_commits_nothing_and_reports_an_unknown_outcome() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_proposal_waits_for_the_election_after_its_leader_has_died() {
+    let (cluster, logs, leader) = Cluster::start_three().await;
+    let [a, b] = others(leader);
+    commit_host(&logs[&leader], "before").await;
+    wait_for_host(&logs[&a], "before").await;
+    cluster.stop(leader).await;
+    let mut proposal = std::pin::pin!(logs[&a].propose(host("during")));
+    assert!(futures::poll!(&mut proposal).is_pending(), "it is refused at once");
+    // Split votes may outlast its patience, and then it must have had no effect.
+    let result = proposal.await;
+    let next = wait_for_leader([&logs[&a], &logs[&b]]).await;
+    commit_host(&logs[&next], "after").await;
+    assert_eq!(has_host(&logs[&next], "during"), result.is_ok(), "{result:?}");
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proposal_waits_for_a_leader_whose_followers_were_slow_to_answer() {
+    let (cluster, logs, leader) = Cluster::start_three().await;
+    cluster.cut(others(leader));
+    leadership(&logs[&leader], |now| now.leader.is_none()).await;
+    let mut proposal = std::pin::pin!(logs[&leader].propose(host("paused")));
+    let refusal = tokio::time::timeout(crate::RaftTimeouts::default().heartbeat, &mut proposal).await;
+    assert!(refusal.is_err(), "{refusal:?}");
+    cluster.cut([]);
+    proposal.await.unwrap().outcome.unwrap();
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rejoining_follower_does_not_depose_a_healthy_leader() {
     let (cluster, logs, leader) = Cluster::start_three().await;
     let reign = logs[&leader].leadership().borrow().own_term;
