@@ -59,8 +59,8 @@ impl Erasure {
         }
     }
 
-    /// The last seconds of a site that never returns would stay in the journal for ever. Once they are beyond the age limit they become
-    /// ordinary footage, which retention deletes unless it is held.
+    /// No unfinished segment outlives the age limit, whoever has sent it. It then becomes ordinary footage, which retention deletes
+    /// unless it is held.
     async fn salvage_old_segments(&self, now: TrustedTime, before: &Idle, worker: &Worker) -> Idle {
         let (rules, mut idle) = ((self.rules)(), Idle::new());
         let is_old = |tail: &JournaledSegment| {

@@ -127,19 +127,6 @@ pub async fn salvage_abandoned_segment(vault: &Vault, tail: &JournaledSegment) -
     enter(vault, tail, 0).await.map(drop)
 }
 
-/// Whether the recorder's disk had failed when this segment arrived, as far as the vault can tell. Such a recorder can't send
-/// it again.
-pub fn is_unwritten(vault: &Vault, tail: &JournaledSegment) -> bool {
-    let lacks_entry = |number| has_no_entry(vault, &tail.ledger, SegmentNumber(number));
-    let number = tail.segment.0;
-    // A recorder whose disk works enters each segment before it begins the next.
-    let is_one_of_several = || {
-        number.checked_sub(1).is_some_and(lacks_entry)
-            || vault.journal().contains(&tail.ledger, SegmentNumber(number.saturating_add(1)))
-    };
-    vault.is_cut_short(tail) || is_overtaken(vault, tail) || (lacks_entry(number) && is_one_of_several())
-}
-
 fn has_no_entry(vault: &Vault, ledger: &LedgerId, number: SegmentNumber) -> bool {
     matches!(vault.archive().seq_of(ledger, number), Ok(None))
 }

@@ -5,9 +5,10 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{self, CAMERA};
-use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
+use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Side, camera, play, site};
+use media::proof::FootageRole;
 use serde_json::{Value, json};
-use testbed::rig::{Daemon, eventually, programs};
+use testbed::rig::{Daemon, Settings, eventually, programs};
 use wire::UnixMicros;
 use wire::clock::wall;
 use wire::time::rfc3339;
@@ -227,6 +228,35 @@ fn check_files(hub: &Daemon, case: &Value, folder: &Path) -> anyhow::Result<()> 
     let of_zip = verify.arg("verify").arg(folder.with_extension("zip")).output()?;
     ensure!(String::from_utf8_lossy(&of_zip.stdout).contains("this is a ZIP file: unpack it"), "{of_zip:?}");
     Ok(())
+}
+
+#[test]
+#[ignore = "long: the hub waits half a minute before it salvages"]
+fn a_case_across_a_takeover_has_the_dead_recorders_last_seconds_without_a_store() {
+    let long_segments = Settings { segment_s: 20, ..STANDBY };
+    play(&[site("shop-1", vec![camera(CAMERA)])], &long_segments, |scene| {
+        scene.start()?;
+        let (hub, shop) = (&scene.rig.hubs[0], &scene.rig.sites[0]);
+        scene.await_recorded(Side::Hub, 0, wall(), 2.0)?;
+        let from = wall();
+        scene.await_protected(0)?;
+        scene.await_recorded(Side::Hub, 0, from, 2.0)?;
+        shop.kill()?;
+        scene
+            .await_authority(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
+        scene.await_recorded(Side::Hub, 0, wall(), 2.0)?;
+
+        let period = format!("--from {} --to {}", rfc3339(from), rfc3339(wall()));
+        let zip = scene.file("case.zip");
+        let rest = format!("--number 1 --reason theft -o {}", zip.display());
+        let case = hub.holdfast(&format!("case create shop-1 --camera {CAMERA} {period} {rest}"))?;
+        ensure!(case["complete"] == true, "{case}");
+        let name = text(&case["files"][0]["name"])?;
+        let proof = media::proof::verify_export(std::fs::read(unpack(&zip)?.join(name))?.as_slice());
+        let roles: Vec<FootageRole> = proof.footage.iter().map(|part| part.role).collect();
+        ensure!(roles.ends_with(&[FootageRole::Salvage, FootageRole::Standby]), "{roles:?}");
+        Ok(())
+    });
 }
 
 #[test]

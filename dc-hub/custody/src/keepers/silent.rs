@@ -1,15 +1,13 @@
-//! Salvages the last seconds of a recorder that is gone. With an object store they must get there too. A recorder that comes
-//! back sends its segment whole, so a needless salvage is only a second copy. Without a store it is done only if the recorder
-//! can't do that: because it is revoked, or because its disk had failed.
+//! Salvages the last seconds of a recorder that is gone, since only an entry can be exported, proven and put into an object store.
+//! A recorder that comes back sends its segment whole, so a needless salvage is only a second copy.
 //!
 //! What a connected sender leaves unfinished is up to its session.
 
-use archive::LedgerSender;
 use decide::HostId;
 use decide::control::{ControlState, HostKind};
 use service::workers::Worker;
 use vault::journal::JournaledSegment;
-use vault::salvage::{Stalls, is_unwritten, salvage_abandoned_segment};
+use vault::salvage::{Stalls, salvage_abandoned_segment};
 
 use super::Keepers;
 use super::tails::{SALVAGE_AFTER, TICK};
@@ -32,12 +30,7 @@ pub(super) async fn run(keepers: &Keepers, worker: &Worker) {
         let left =
             tails.iter().filter_map(|tail| keepers.vault.journal().segment(&tail.ledger, tail.segment));
         for tail in stalls.due(wire::clock::now(), left) {
-            if has_store
-                || keepers.is_of_revoked_recorder(&state, &tail)
-                || is_unwritten(&keepers.vault, &tail)
-            {
-                keepers.salvage_unless_back(&state, &tail).await;
-            }
+            keepers.salvage_unless_back(&state, &tail).await;
         }
     }
 }
@@ -59,12 +52,6 @@ impl Keepers {
                 tracing::warn!(site = %tail.site, %error, "can't recover an unfinished segment; trying again later");
             }
         }
-    }
-
-    fn is_of_revoked_recorder(&self, state: &ControlState, tail: &JournaledSegment) -> bool {
-        let is_own = |record: archive::LedgerRecord| LedgerSender::agent(&tail.site).owns(&record);
-        state.site(&tail.site).is_some_and(|site| !site.trusts(site.certificate))
-            && self.vault.archive().ledger(&tail.ledger).is_none_or(is_own)
     }
 
     /// Another node has received all of it.

@@ -113,25 +113,11 @@ async fn footage_beyond_the_end_of_an_entry_is_salvaged_once_also_after_a_restar
             drop(vault);
             vault = open(&dir);
         }
-        assert!(is_unwritten(&vault, &tail(&vault, 0)));
         assert!(salvage(&vault, 0, 1, true).await);
         assert_eq!(salvaged(&vault), [parts(0).len() - 3]);
         drop(vault);
         assert_eq!(open(&dir).journal().open_segments(), 0);
     }
-}
-
-#[tokio::test]
-async fn a_failed_disk_shows_in_two_segments_without_an_entry() {
-    let dir = tempfile::tempdir().unwrap();
-    let vault = open(&dir);
-    enter_segment(&vault, 0).await;
-    store(&vault, 1).await;
-    assert!(!is_unwritten(&vault, &tail(&vault, 1)), "it may be the open segment of a working recorder");
-    store(&vault, 2).await;
-    assert!(is_unwritten(&vault, &tail(&vault, 1)));
-    salvage_abandoned_segment(&vault, &tail(&vault, 1)).await.unwrap();
-    assert!(is_unwritten(&vault, &tail(&vault, 2)));
 }
 
 #[tokio::test]
