@@ -43,9 +43,12 @@ pub struct Args {
     /// The SHA-256 fingerprint of the installation's authority; may be repeated
     #[arg(long, value_name = "HEX")]
     fingerprint: Vec<Fingerprint>,
-    /// The key of a recorder that was never stolen: its footage needs no receipt, and all other footage fails; may be repeated
+    /// A recorder's key: unless it is revoked, its footage needs no receipt; all other footage fails; may be repeated
     #[arg(long, value_name = "HEX")]
     recorder_key: Vec<RecorderPublicKey>,
+    /// Vouch that those recorders were only replaced or removed, so that their keys count although they are revoked
+    #[arg(long, requires = "recorder_key")]
+    never_stolen: bool,
     /// Accept a masked copy, which otherwise fails because it isn't the original
     #[arg(long)]
     masked: bool,
@@ -65,6 +68,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         authority,
         fingerprints: args.fingerprint.clone(),
         recorder_keys: args.recorder_key.clone(),
+        is_never_stolen: args.never_stolen,
         is_own_file: false,
     };
     let (report, bytes) = check_with(&args.export, &trust)?;

@@ -67,18 +67,19 @@ const readRecorderKeys = (typed) => readHexValues(typed, "a recorder's key");
 
 /** What the verifier knows from elsewhere than the file. */
 class Trust {
-  /** @param {{ authority?: { roots: Certificate[], revocations: object[] } | null, fingerprints?: string[], recorderKeys?: string[] }} given */
-  constructor({ authority = null, fingerprints = [], recorderKeys = [] } = {}) {
+  /** @param {{ authority?: { roots: Certificate[], revocations: object[] } | null, fingerprints?: string[], recorderKeys?: string[], isNeverStolen?: boolean }} given */
+  constructor({ authority = null, fingerprints = [], recorderKeys = [], isNeverStolen = false } = {}) {
     this.authority = authority;
     this.fingerprints = fingerprints;
     this.recorderKeys = recorderKeys;
+    this.isNeverStolen = isNeverStolen;
     this.namesAuthority = authority !== null || fingerprints.length > 0;
     this.isGiven = this.namesAuthority || recorderKeys.length > 0;
   }
 
-  /** Naming a key vouches for it, since a machine that merely broke is revoked like a stolen one. */
+  /** A replaced machine is revoked like a stolen one, so the reader can vouch for a named key. */
   refusesAsRevoked(signer) {
-    return signer.revoked && !this.recorderKeys.includes(signer.key);
+    return signer.revoked && !(this.isNeverStolen && this.recorderKeys.includes(signer.key));
   }
 
   /** Each reason why a valid signature doesn't count. */

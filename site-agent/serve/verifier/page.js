@@ -27,7 +27,8 @@ async function readAuthorityFile(file) {
 async function readTrust() {
   const [file] = field("ca").files;
   const [fingerprints, recorderKeys] = [readFingerprints(field("fingerprints").value), readRecorderKeys(field("keys").value)];
-  return new Trust({ authority: file ? await readAuthorityFile(file) : null, fingerprints, recorderKeys });
+  const isNeverStolen = field("never-stolen").checked;
+  return new Trust({ authority: file ? await readAuthorityFile(file) : null, fingerprints, recorderKeys, isNeverStolen });
 }
 
 async function check() {

@@ -25,7 +25,8 @@ const LIMITS = [
 ];
 
 const NAME_THE_KEY =
-  "If the operator knows that the recorder was never stolen, enter its key in verify.html. Get it from the operator, not from this file.";
+  "Or ask the operator for a fresh ca.pem and the key of the site's own recorder, and enter both in verify.html.";
+const MAY_BE_REPLACED = "A machine is also revoked when it is replaced. Only the operator knows whether this one was stolen.";
 
 /** With the offset from UTC, so that an hour that occurs twice is unambiguous. */
 function localTime(micros, minutes = -new Date(micros / 1000).getTimezoneOffset() || 0) {
@@ -97,7 +98,7 @@ class Wording {
     }
     if (verdict === "failed") {
       const mayHaveBroken = this.report.intact && this.report.findings.some(({ kind }) => kind === "revoked");
-      const advice = mayHaveBroken ? [`A machine is also revoked when it is replaced. ${NAME_THE_KEY}`] : [];
+      const advice = mayHaveBroken ? [MAY_BE_REPLACED] : [];
       return ["✕ Failed the check", "Don't rely on this file as it is. What is wrong is listed below.", ...advice];
     }
     if (verdict === "masked") {
@@ -143,7 +144,7 @@ class Wording {
       return `Its maker was not checked: ${signatures_not_checked ?? "that takes the installation's certificate or fingerprint"}.`;
     }
     if (isConfirmed(this.report)) return "It is unchanged since a machine of the given installation made and signed it.";
-    return `It is unchanged since a site's machine made and signed it, but no hub vouches for that machine. ${NAME_THE_KEY}`;
+    return `It is unchanged since a site's machine made and signed it, but no hub vouches for that machine. Ask for a copy that the hub has made. ${NAME_THE_KEY}`;
   }
 
   #caveats() {
@@ -161,7 +162,7 @@ class Wording {
       [verdict !== "unconfirmed" && footage.some((part) => !part.received), "Some or all of it is not confirmed by a hub."],
       [
         keys_checked && footage.some((part) => !part.received && part.signer?.revoked),
-        "A REVOKED key signed a part, which counts only because you named that key. Don't rely on it if the machine was stolen.",
+        "A REVOKED key signed a part, which counts only on your word that its machine was never stolen.",
       ],
       [footage.some((part) => part.received?.late), "Some or all of it reached the hub late."],
       [footage.some((part) => part.received?.early), "Some or all of it is dated after it reached the hub."],
@@ -302,7 +303,9 @@ class Wording {
 
   #fingerprints() {
     const { authorities, authority_checked, footage, heads, verdict } = this.report;
-    const keys = new Map(footage.flatMap(({ signer }) => (signer?.key ? [[signer.key, signer.name]] : [])));
+    // The key in any other file may be a thief's, and whoever copied it into the form would prove that file with itself.
+    const proven = verdict === "verified" ? footage : [];
+    const keys = new Map(proven.flatMap(({ signer }) => (signer?.key ? [[signer.key, signer.name]] : [])));
     const rows = [
       ...authorities.map((root) => ["Installation (SHA-256)", root]),
       ...[...keys].map(([key, name]) => [`Key of recorder ${name}`, key]),
@@ -316,11 +319,12 @@ class Wording {
   }
 
   #check() {
-    const { authority, fingerprints, recorderKeys, isGiven } = this.trust;
+    const { authority, fingerprints, recorderKeys, isNeverStolen, isGiven } = this.trust;
     const rows = [
       ["Certificate file", authority?.description],
       ["Fingerprint", fingerprints.join("\n")],
       ["Recorder's key", recorderKeys.join("\n")],
+      ["Your word", isNeverStolen && recorderKeys.length > 0 && "These recorders were never stolen."],
       ["Nothing", !isGiven && "No certificate, fingerprint or key was given."],
     ];
     return { title: "What it was checked against", rows: rows.filter(([, value]) => value) };

@@ -33,8 +33,11 @@ pub struct Trust {
     /// The fingerprints of roots in the file that are to be trusted as well.
     pub fingerprints: Vec<Fingerprint>,
     /// The keys of trusted recorders. If there are any, all footage must be signed by one of them. What they have signed needs
-    /// no receipt, even if they are revoked: a machine that merely broke is revoked like a stolen one.
+    /// no receipt, unless they are revoked.
     pub recorder_keys: Vec<RecorderPublicKey>,
+    /// The caller knows that none of those recorders was stolen, so they need no receipt even if they are revoked. A replaced
+    /// machine is revoked like a stolen one, and nothing in a file tells them apart, since a thief can write any date.
+    pub is_never_stolen: bool,
     /// The file comes straight from a daemon on the verifier's own machine, so the roots that it states are trusted.
     pub is_own_file: bool,
 }
@@ -57,9 +60,9 @@ impl Trust {
         self.recorder_keys.iter().any(|key| signer.key == Some(key.to_string()))
     }
 
-    /// Returns whether the signer is revoked, and the caller hasn't vouched for it by naming its key.
+    /// Returns whether the signer is revoked, and the caller hasn't vouched for it.
     fn refuses_as_revoked(&self, signer: &Signatory) -> bool {
-        signer.revoked && !self.names_key_of(signer)
+        signer.revoked && !(self.is_never_stolen && self.names_key_of(signer))
     }
 
     /// Returns each reason why a valid signature doesn't count.

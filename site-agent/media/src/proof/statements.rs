@@ -51,7 +51,9 @@ pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
         say("received", received_by(footage, times));
     }
     let mut keys = Vec::new();
-    for signer in report.footage.iter().filter_map(|footage| footage.signer.as_ref()) {
+    // The key in any other file may be a thief's, and whoever copied it to --recorder-key would prove that file with itself.
+    let proven = report.footage.iter().filter(|_| report.verdict == Verdict::Verified);
+    for signer in proven.filter_map(|footage| footage.signer.as_ref()) {
         if let Some(key) = signer.key.as_ref().filter(|key| !keys.contains(key)) {
             say("key", format!("{key} of {}", signer.name));
             keys.push(key);
@@ -155,8 +157,12 @@ pub fn next_steps(report: &Report) -> Vec<&'static str> {
         ),
         (lacks_hub && report.masked.is_some(), "to get the hub's signature, make the copy at the hub"),
         (
-            lacks_hub || (report.intact && report.has(FindingKind::Revoked)),
-            "if the recorder was never stolen, name its key with --recorder-key; take it from the operator, not from this file",
+            lacks_hub,
+            "or ask the operator for a fresh ca.pem and the key of the site's own recorder, and give both, with --ca and --recorder-key",
+        ),
+        (
+            report.intact && report.has(FindingKind::Revoked),
+            "only the operator knows whether the revoked machine was stolen or replaced; see \"After a replacement\" in the manual",
         ),
     ];
     steps.into_iter().filter_map(|(applies, step)| applies.then_some(step)).collect()
@@ -180,7 +186,7 @@ pub fn caveats(report: &Report) -> Vec<&'static str> {
         (
             report.keys_checked
                 && any(|part| part.received.is_none() && part.signer.as_ref().is_some_and(|one| one.revoked)),
-            "a REVOKED key signed a part, which counts only because you named that key: don't rely on it if the machine was stolen",
+            "a REVOKED key signed a part, which counts only on your word that its machine was never stolen",
         ),
         (
             any(|part| part.received.as_ref().is_some_and(|one| one.late)),

@@ -4,12 +4,13 @@
   const read = require("fs").readFileSync;
   const cryptography = globalThis.crypto;
   for await (const line of require("readline").createInterface({ input: process.stdin })) {
-    const { video, ca, fingerprints, keys, without_cryptography } = JSON.parse(line);
+    const { video, ca, fingerprints, keys, is_never_stolen, without_cryptography } = JSON.parse(line);
     Object.defineProperty(globalThis, "crypto", { value: without_cryptography ? {} : cryptography, configurable: true });
     let trust;
     try {
       const authority = ca && { description: "ca.pem", ...readAuthority(Uint8Array.from(ca)) };
-      trust = new Trust({ authority, fingerprints: readFingerprints(fingerprints), recorderKeys: readRecorderKeys(keys) });
+      const typed = { fingerprints: readFingerprints(fingerprints), recorderKeys: readRecorderKeys(keys) };
+      trust = new Trust({ authority, ...typed, isNeverStolen: is_never_stolen });
     } catch (error) {
       console.log(JSON.stringify({ report: null, words: error.message }));
       continue;

@@ -18,6 +18,7 @@ pub(crate) struct Form {
     pub(crate) ca: Option<Vec<u8>>,
     pub(crate) fingerprints: String,
     pub(crate) keys: String,
+    pub(crate) is_never_stolen: bool,
     /// As in a browser that offers no WebCrypto.
     pub(crate) without_cryptography: bool,
 }
@@ -28,6 +29,7 @@ impl Form {
             ca: trust.authority.as_ref().map(|authority| authority.to_pem().into_bytes()),
             fingerprints: lines(&trust.fingerprints),
             keys: lines(&trust.recorder_keys),
+            is_never_stolen: trust.is_never_stolen,
             without_cryptography: false,
         }
     }

@@ -45,10 +45,12 @@ fn footage_without_a_receipt_raises_no_alarm_and_stays_provable_after_a_replacem
         shop.start()?;
         let authority = save_authority(hub, scene.file("fresh-ca.pem"))?;
         let at_hub = unsent.export_revoked(hub, scene.file("at-hub.mp4"))?;
+        let fresh = authority.to_string_lossy();
         for file in [at_site, at_hub] {
-            file.verify_with(&authority)?.fails_for("revoked")?.says("--recorder-key")?;
-            let named = file.verify(&["--ca", &authority.to_string_lossy(), "--recorder-key", &key])?;
-            named.passes_as("verified")?.says("a REVOKED key signed a part")?;
+            file.verify_with(&authority)?.fails_for("revoked")?.says("After a replacement")?;
+            file.verify(&["--ca", &fresh, "--recorder-key", &key])?.fails_for("revoked")?;
+            let vouched = file.verify(&["--ca", &fresh, "--recorder-key", &key, "--never-stolen"])?;
+            vouched.passes_as("verified")?.says("a REVOKED key signed a part")?;
         }
         scene.rig.stop()
     });

@@ -1,10 +1,24 @@
 //! What it takes for the verdict `verified`: a checked authority, and for each piece a receipt or a named key.
 
-use media::proof::{FindingKind, Trust, Verdict, next_steps, verdict_line};
+use media::proof::{FindingKind, ShowTime, Trust, Verdict, next_steps, statements, verdict_line};
+use wire::UnixMicros;
 
 use super::page::{assert_says, with_second_segment_by, words};
 use super::workshop::{Draft, Workshop};
 use crate::verifiers::verify_export_with;
+
+/// Leaves the times out of statements.
+struct AnyTime;
+
+impl ShowTime for AnyTime {
+    fn at(&self, _: UnixMicros) -> String {
+        String::new()
+    }
+
+    fn range(&self, _: UnixMicros, _: UnixMicros) -> String {
+        String::new()
+    }
+}
 
 /// As a site exports it while its line is down.
 fn without_receipts(mut draft: Draft) -> Draft {
@@ -32,6 +46,7 @@ async fn nothing_is_verified_without_an_authority() {
 async fn what_a_thief_signs_is_not_verified_even_if_no_revocation_is_known() {
     let shop = Workshop::open().await;
     let ours = &shop.ours;
+    let key = ours.recorder.recorder_key.unwrap().to_string();
     let plain = with_second_segment_by(&shop, &ours.recorder);
     let mut with_own_hub = plain.clone();
     with_own_hub.add_receipt(1, &shop.theirs.node);
@@ -46,10 +61,21 @@ async fn what_a_thief_signs_is_not_verified_even_if_no_revocation_is_known() {
             assert_eq!(said.matches("Not confirmed by a hub.").count(), 1, "only one piece lacks it: {said}");
             let report = verify_export_with(file.as_slice(), &trust);
             assert!(verdict_line(&report).starts_with("intact, not confirmed by a hub"), "{report:?}");
-            assert_says(&next_steps(&report).concat(), &["export it again", "--recorder-key"]);
+            assert_says(
+                &next_steps(&report).concat(),
+                &["export it again", "a fresh ca.pem", "--recorder-key"],
+            );
+            assert!(!said.contains(&key), "the thief's key is offered for copying: {said}");
+            assert!(statements(&report, &AnyTime).iter().all(|one| !one.text.contains(&key)));
         }
-        words(&file, &ours.after(ours.recorder.revocation()), Verdict::Failed);
+        let fresh = || ours.after(ours.recorder.revocation());
+        words(&file, &fresh(), Verdict::Failed);
+        words(&file, &ours.with_key(fresh()), Verdict::Failed);
     }
+    let honest = shop.genuine().export(&ours.node).bytes();
+    assert_says(&words(&honest, &ours.by_ca(), Verdict::Verified), &[key.as_str()]);
+    let report = verify_export_with(honest.as_slice(), &ours.by_ca());
+    assert!(statements(&report, &AnyTime).iter().any(|one| one.text.contains(&key)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,15 +115,19 @@ async fn the_key_of_a_machine_that_broke_proves_what_the_hub_never_received() {
         assert_says(&words(&file, &replaced(), Verdict::Failed), &["also revoked when it is replaced"]);
         let report = verify_export_with(file.as_slice(), &replaced());
         assert!(report.intact && report.findings.iter().all(|one| one.kind == FindingKind::Revoked));
-        assert_says(&next_steps(&report).concat(), &["--recorder-key"]);
+        let steps = next_steps(&report).concat();
+        assert!(steps.contains("After a replacement") && !steps.contains("--"), "{steps}");
+        words(&file, &ours.with_key(replaced()), Verdict::Failed);
 
-        let named = ours.with_key(replaced());
+        let vouching = || Trust { is_never_stolen: true, ..replaced() };
+        words(&file, &vouching(), Verdict::Failed);
+        let named = ours.with_key(vouching());
         assert_says(&words(&file, &named, Verdict::Verified), &["A REVOKED key signed a part"]);
         assert_says(
             &verdict_line(&verify_export_with(file.as_slice(), &named)),
             &["a REVOKED key signed a part"],
         );
-        let misnamed = Trust { recorder_keys: Vec::from_iter(successor.recorder_key), ..replaced() };
+        let misnamed = Trust { recorder_keys: Vec::from_iter(successor.recorder_key), ..vouching() };
         words(&file, &misnamed, Verdict::Failed);
     }
 }
