@@ -1,5 +1,8 @@
 //! Receipts: a hub node's signed word that it had an entry at some time. A node makes them, and a site asks for them.
 
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
 use prost::Message;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
@@ -20,6 +23,21 @@ pub struct ChainedEntry {
     pub entry: Entry,
     pub head_before: ChainHead,
     pub receipt: Option<proto::Receipt>,
+}
+
+/// The threads that wait for the hub's receipts. Each commit wakes them.
+#[derive(Default)]
+pub(super) struct Waiters {
+    /// A waiter holds it from its look at the ledger until it sleeps, so that it misses no commit.
+    looking: Mutex<()>,
+    committed: Condvar,
+}
+
+impl Waiters {
+    pub(super) fn wake(&self) {
+        let _looking = self.looking.lock();
+        self.committed.notify_all();
+    }
 }
 
 /// The earlier one, or `known` if they are equal. But the writer's own gives way to any other, since it is worth nothing once
@@ -49,6 +67,13 @@ impl ArchiveReader {
     /// At a site: the entry from which on the hub has to be asked for receipts.
     pub fn wanted_receipts(&self, ledger: &LedgerId) -> Option<Seq> {
         Some(Seq(self.inner.ledgers.read().get(ledger)?.awaiting_receipts.as_ref()?.start))
+    }
+
+    /// At a site: blocks until the hub has said whether it has a receipt for this entry, or until `patience` is over.
+    pub fn await_receipt(&self, ledger: &LedgerId, seq: Seq, patience: Duration) {
+        let Waiters { looking, committed } = &self.inner.receipt_waiters;
+        let is_wanted = |_: &mut ()| self.wanted_receipts(ledger).is_some_and(|first| first <= seq);
+        committed.wait_while_for(&mut looking.lock(), is_wanted, patience);
     }
 
     /// The first `most` signed gaps and deletions that overlap with the range.

@@ -1,5 +1,7 @@
 //! Signatures and receipts, with real keys.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use tempfile::TempDir;
 use wire::proto;
@@ -135,6 +137,27 @@ fn a_site_asks_until_it_has_all_receipts_also_of_what_it_has_restored() {
         .unwrap();
     assert_eq!([ask(&replacement), ask(&replacement)], [Some(Seq(3)), None]);
     assert_eq!(receipts(&replacement), receipts(&vault));
+}
+
+#[test]
+fn a_wait_for_a_receipt_ends_when_it_is_stored_or_the_patience_is_over() {
+    let installation = Installation::new();
+    let (recorder, _recorder_dir) = recording_of(&installation.site("shop-1"));
+    let (vault, _dir) = archive_of(&installation.node("hub-1").signer);
+    send(&recorder, &vault, Vec::new());
+    let has_receipt_within = |patience| {
+        recorder.await_receipt(&ledger(1), Seq(0), patience);
+        recorder.receipt(&ledger(1), Seq(0)).unwrap().is_some()
+    };
+    assert!(!has_receipt_within(Duration::from_millis(1)));
+    let began = wire::clock::now();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            recorder.take_receipts(vec![vault.receipts_from(&ledger(1), Seq(0), 10).unwrap()]).unwrap();
+        });
+        assert!(has_receipt_within(Duration::from_secs(60)));
+    });
+    assert!(began.elapsed() < Duration::from_secs(60), "the commit hasn't woken it");
 }
 
 #[test]

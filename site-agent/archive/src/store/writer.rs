@@ -280,6 +280,7 @@ fn commit(admission: &Admission<'_>, pending: Vec<Pending>, queue: &mut mpsc::Re
     }
     group.accepted.events.drain(..).for_each(|event| drop(inner.events.send(event))); // there may be no receivers
     inner.typed_events.announce(std::mem::take(&mut group.accepted.typed_events.records));
+    inner.receipt_waiters.wake();
     for (reply, done) in accepted {
         let _ = reply.send(Ok(done)); // the caller may be gone; the change is durable anyway
     }
