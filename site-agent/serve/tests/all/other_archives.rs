@@ -151,6 +151,21 @@ async fn a_node_that_dies_during_an_export_fails_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_third_node_s_copy_is_read_if_the_first_fails_after_it_has_listed_the_segment() {
+    let keeper = Scene::new().await;
+    let empty = Scene::empty().await;
+    let (_, entry) = keeper.archive.present_segment(&ledger(A), SegmentNumber(1)).unwrap().unwrap();
+    let segment = entry.segment().unwrap();
+    let read = |answers_of_copy| {
+        let copy = OtherArchive { node: "hub-2".to_owned(), ..hub_1(&keeper, answers_of_copy, 60.0) };
+        let others = OtherArchives::new(&site(), [hub_1(&keeper, 1, 60.0), copy]);
+        others.reader(&empty.archive, &ledger(A), segment).unwrap().whole()
+    };
+    assert!(read(i64::MAX).unwrap() == keeper.archive.reader(&ledger(A), segment).unwrap().whole().unwrap());
+    assert!(matches!(read(1), Err(ArchiveError::Elsewhere(_))));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_segment_is_not_found_under_another_site() {
     let (keeper, empty) = (Scene::new().await, Scene::empty().await);
     let (site, stream) = (SiteId::new("another-shop").unwrap(), stream());

@@ -68,6 +68,10 @@ impl ArchiveClient {
         &self.site
     }
 
+    pub(super) fn has_failed(&self) -> bool {
+        self.failure.get().is_some()
+    }
+
     /// Takes over the failure of `other`, which has carried a question to the same archive for both.
     pub(super) fn share_failure_of(&self, other: &Self) {
         if let Some(why) = other.failure.get() {

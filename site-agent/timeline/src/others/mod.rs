@@ -236,7 +236,7 @@ impl OtherArchives {
     pub fn segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<Option<OtherSegment>> {
         let mut read_ahead = self.0.read_ahead.lock();
         let key = (ledger.clone(), number);
-        if let Some(segment) = read_ahead.get(&key) {
+        if let Some(segment) = read_ahead.get(&key).filter(|segment| !segment.archive.has_failed()) {
             return Ok(Some(segment.clone()));
         }
         // A player asks for one segment, an export for thousands.
@@ -271,12 +271,13 @@ impl OtherArchives {
             Err(error) => error,
         };
         let archive = self.segment(ledger, number)?.ok_or(not_here)?.archive;
+        let others = self.clone();
         let ledger = ledger.clone();
         Ok(SegmentReader::of_other_archive(segment, move |start, length| {
             let end = start.saturating_add(length);
             let piece = |offset: u64| {
                 let length = READ_BYTES_MAX.min(end - offset);
-                archive.ask(About::Bytes { ledger: ledger.clone(), number, offset, length })
+                others.bytes(archive.clone(), (&ledger, number), offset, length)
             };
             let pieces: Vec<Bytes> =
                 (start..end).step_by(READ_BYTES_MAX as usize).map(piece).collect::<Result<_>>()?;
@@ -285,6 +286,23 @@ impl OtherArchives {
                 Err(pieces) => pieces.concat().into(),
             })
         }))
+    }
+
+    /// Reads a part of a segment's file from `archive`, or if that fails, from the next one that has the segment.
+    fn bytes(
+        &self,
+        mut archive: Arc<ArchiveClient>,
+        (ledger, number): (&LedgerId, SegmentNumber),
+        offset: u64,
+        length: u64,
+    ) -> Result<Bytes> {
+        // This ends, since an archive that has failed is never found again.
+        loop {
+            match archive.ask(About::Bytes { ledger: ledger.clone(), number, offset, length }) {
+                Ok(bytes) => return Ok(bytes),
+                Err(error) => archive = self.segment(ledger, number).ok().flatten().ok_or(error)?.archive,
+            }
+        }
     }
 }
 
