@@ -172,11 +172,15 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
 fn only_operators_hold(hub: &Daemon, from: UnixMicros) -> anyhow::Result<()> {
     let grant = json!({ "role": "viewer", "scope": "all", "export": true });
     let token = hub.post("/tokens", &json!({ "name": "exporter", "grants": [grant], "days": 1 }))?;
-    let order = json!({
+    let mut order = json!({
         "cameras": [CAMERA], "from_us": from, "to_us": wall(), "hold_until_us": from.0 + DAY_US,
         "case": { "number": "1", "reason": "theft" },
     });
-    post_as(hub, text(&token["token"])?, "/sites/shop-1/exports", &order)?.says(403, "may not place a hold")
+    let token = text(&token["token"])?;
+    post_as(hub, token, "/sites/shop-1/exports", &order)?.says(403, "may not place a hold")?;
+    order["hold_until_us"] = Value::Null;
+    order["dry_run"] = true.into();
+    post_as(hub, token, "/sites/shop-1/exports", &order)?.says(200, "nothing is held")
 }
 
 /// What the recipient gets agrees with the job, the audit log and `holdfast verify`.

@@ -149,7 +149,7 @@ fn wait_for(daemon: &Client, job: &Job) -> anyhow::Result<Job> {
     };
     bar.finish_and_clear();
     let job = ended.with_context(|| format!("the export may go on; see `holdfast case show {id}`"))?;
-    let hold = job.hold.as_ref().map(|hold| format!("; hold {} stays", hold.hold)).unwrap_or_default();
+    let hold = job.hold.as_ref().map(|hold| format!("; hold {} stays", hold.numbers())).unwrap_or_default();
     ensure!(job.state == JobState::Done, "export {id} has failed: {}{hold}", clean(&job.detail));
     Ok(job)
 }

@@ -63,9 +63,11 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
             if places.is_empty() { cell("NONE").tone(Tone::Bad) } else { cell(places.join(", ")) },
         );
     }
-    if let Some(hold) = &job.hold {
-        fact("hold", cell(format!("{} was placed, until {}", hold.hold, clock.minute(hold.until_us))));
-    }
+    let hold = match &job.hold {
+        Some(hold) => format!("{}, placed until {}", hold.numbers(), clock.minute(hold.until_us)),
+        None => "none was placed with it, so the recordings may expire".to_owned(),
+    };
+    fact("hold", cell(hold));
     job.authorities.iter().for_each(|fingerprint| fact("authority", cell(fingerprint)));
     let mut text = facts.render(colours());
     if !job.left_out.is_empty() {

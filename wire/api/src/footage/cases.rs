@@ -27,8 +27,19 @@ pub struct CaseCopies {
 pub struct ExportHold {
     /// Its number among the site's holds.
     pub hold: u64,
+    /// The numbers of the holds on later clips, if the clips span more than a day.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub further: Vec<u64>,
     #[schema(value_type = i64)]
     pub until_us: UnixMicros,
+}
+
+impl ExportHold {
+    /// Returns the numbers of all its holds, such as `7` or `7, 8`.
+    pub fn numbers(&self) -> String {
+        self.further.iter().fold(self.hold.to_string(), |all, next| format!("{all}, {next}"))
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -72,7 +72,12 @@
         {#if job.deletion_waits}<p>{t.exports.deletionWaits(formatInstant(job.kept_until_us, zone))}</p>{/if}
         {#if job.shared}<p role="status">{t.exports.shared}</p>{/if}
         {#if job.recorder}<p>{t.exports.recorder.was(job.recorder)}</p>{/if}
-        {#if job.hold}<p>{t.exports.hold.placed(job.hold.hold, formatInstant(job.hold.until_us, zone))}</p>{/if}
+        {#if job.hold}
+          {const holds = $derived([job.hold.hold, ...(job.hold.further ?? [])])}
+          <p>{t.exports.hold.placed(holds, formatInstant(job.hold.until_us, zone))}</p>
+        {:else if job.case}
+          <p>{t.exports.hold.none}</p>
+        {/if}
         {#snippet buttons()}
           {#if job.masking}
             {const [camera, stream] = $derived(job.streams[0].split('/'))}

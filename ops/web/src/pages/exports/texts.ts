@@ -109,7 +109,9 @@ export const exporting = {
     until: 'Hold it until the end of',
     needsCase: 'A hold needs a case number and a reason.',
     needsDay: 'Choose the day on which the hold ends.',
-    placed: (hold: number, until: string) => `Hold ${hold} was placed on the footage, until ${until}.`,
+    placed: (holds: number[], until: string) =>
+      `${holds.length > 1 ? `Holds ${holds.join(', ')} were` : `Hold ${holds[0]} was`} placed on the footage, until ${until}.`,
+    none: 'No hold was placed with this case, so the recordings may expire. Its own files stay.',
   },
   recorder: {
     label: 'Recorder',

@@ -1,36 +1,30 @@
-//! Begins an export, and places the hold of its case.
+//! Begins an export.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Caller, Right, Sight};
+use access::{Caller, Sight};
 use api::footage::{
-    Case, CaseStill, Clip, CreatedExport, ExportHold, ExportRecorder, Job, JobPart, JobState, Masking,
-    NewExport, NewMaskedCopy,
+    Case, CaseStill, Clip, CreatedExport, ExportRecorder, Job, JobPart, JobState, Masking, NewExport,
+    NewMaskedCopy,
 };
-use api::holds::{NewHold, PlacedHold};
 use audit::Record;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use media::proof::{DeclaredRecorder, RecorderKind};
 use playback::StreamFootage;
 use playback::export::{ExportError, RecorderChoice, Selection};
-use wire::holds::HOLD_CAMERAS_MAX;
-use wire::text::excerpt;
 use wire::{SiteId, StreamId, TimeRange, UnixMicros};
 
 use super::names::with_names;
 use super::preview::{Amounts, describe_stand_ins};
-use super::{masked_copy, typed};
+use super::{hold, masked_copy, typed};
 use crate::context::app::{ApiState, App, blocking};
-use crate::context::export_jobs::KEPT;
 use crate::context::params::{StreamQuery, resolve_stream};
-use crate::guard::auth::forbidden;
 use crate::guard::sight;
 use crate::http::audit_details::AuditDetails;
 use crate::http::client::RemoteClient;
-use crate::http::error::{ApiError, ErrorKind};
+use crate::http::error::ApiError;
 use crate::video::export::check_complete;
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -122,30 +116,17 @@ async fn create(
     if let Some(hub) = shared.cases.as_ref().filter(|_| job.case.is_some()) {
         hub.check_room(caller.name())?;
     }
-    let until_us = new.hold_until_us.unwrap_or(job.created_us + KEPT);
-    let is_hold_due = job.case.is_some() && shared.holds.is_some() && !new.no_hold;
-    let placed = match new.hold_until_us.is_some() || is_hold_due {
-        true => Some(place_hold(&shared, &caller, &job, until_us, &new).await),
-        false => None,
-    };
-    let placed = match placed.transpose() {
-        // The files keep the footage too, so a hold that nobody has asked for must not cost the case.
-        Err(why) if new.hold_until_us.is_none() => {
-            message += &format!("; no hold is placed: {why}");
-            None
-        }
-        placed => placed?,
-    };
-    if let Some(placed) = placed {
-        message = format!("{message}; {}", placed.message.trim_start_matches("would: "));
-        job.hold = placed.hold.map(|hold| ExportHold { hold, until_us });
-        if let Some(log) = shared.audit.as_ref().filter(|_| !new.dry_run) {
+    let holds = hold::place(&shared, &caller, &job, &new).await?;
+    message += &holds.describe();
+    job.hold = holds.hold;
+    if let Some(log) = shared.audit.as_ref().filter(|_| !new.dry_run) {
+        for detail in holds.placed {
             log.append(Record {
                 who: job.by.clone(),
                 from: client.address,
                 action: "placeHold".to_owned(),
                 site: Some(job.site.to_string()),
-                detail: placed.message,
+                detail,
                 ..Record::default()
             })
             .await;
@@ -400,45 +381,6 @@ fn describe_recorder(recorder: &DeclaredRecorder) -> String {
     recorder.machine.as_ref().map_or_else(|| kind.to_owned(), |machine| format!("{kind} ({machine})"))
 }
 
-async fn place_hold(
-    shared: &ApiState,
-    caller: &Caller,
-    job: &Job,
-    until_us: UnixMicros,
-    new: &NewExport,
-) -> Result<PlacedHold, ApiError> {
-    let Some(Case { number, reason }) = &job.case else {
-        return Err(ApiError::invalid("hold_until_us", "a hold needs a case with its number and reason"));
-    };
-    let Some(holds) = &shared.holds else {
-        let detail = "holds are placed at the hub: make the case there, or make it here without a hold";
-        return Err(ApiError::new(ErrorKind::Refused, detail));
-    };
-    if !caller.may(Right::Operate, &job.site) {
-        return Err(forbidden(caller, &format!("place a hold at site {}", job.site)));
-    }
-    let is_asked_for = new.hold_until_us.is_some();
-    if !is_asked_for && job.to_us.since(job.from_us) > RANGE_MAX {
-        let detail = "it would keep all the days between the clips, which can fill a disk";
-        return Err(ApiError::new(ErrorKind::Refused, detail));
-    }
-    // More people see a site's holds than its cases, so only a hold that was asked for tells what the case is about.
-    let subject = if is_asked_for { format!(", case {number}: {reason}") } else { String::new() };
-    let cameras: BTreeSet<String> = job.streams.iter().map(|stream| stream.camera().to_owned()).collect();
-    let hold = NewHold {
-        // A hold that names none is for all cameras.
-        cameras: if cameras.len() > HOLD_CAMERAS_MAX { BTreeSet::new() } else { cameras },
-        from_us: job.from_us,
-        to_us: job.to_us,
-        until_us,
-        // With the id, it differs from the hold of an earlier export of the same case, and so isn't refused as a duplicate.
-        reason: excerpt(&format!("export {}{subject}", job.id)),
-        by: job.exported_by.clone().unwrap_or_default(),
-        dry_run: new.dry_run,
-    };
-    holds.place(job.site.clone(), hold).await
-}
-
 /// Returns the job as it is stored.
 async fn store(shared: &Arc<ApiState>, job: Job) -> Result<Option<Job>, ApiError> {
     let (id, hold, exports) = (job.id.clone(), job.hold.clone(), shared.exports.clone());
@@ -456,9 +398,10 @@ async fn store(shared: &Arc<ApiState>, job: Job) -> Result<Option<Job>, ApiError
     };
     // Not in the queue of queries, which may refuse: the hold is placed already.
     tokio::task::spawn_blocking(add).await.map_err(ApiError::internal)?.map_err(|error| match hold {
-        Some(hold) => {
-            ApiError::internal(format!("hold {} is placed, but the export isn't: {error}", hold.hold))
-        }
+        Some(hold) => ApiError::internal(format!(
+            "the export can't be stored, but its hold {} stays: {error}",
+            hold.numbers()
+        )),
         None => ApiError::internal(error),
     })
 }

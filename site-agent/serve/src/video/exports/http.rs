@@ -56,7 +56,7 @@ pub(crate) async fn delete_export(
     let _alone = shared.exports.pause_changes().await;
     let job = find(&shared, &caller, &id)?;
     let links = if job.links.is_empty() { "" } else { " with its links" };
-    let hold = job.hold.as_ref().map(|hold| format!(", and hold {} is not released", hold.hold));
+    let hold = job.hold.as_ref().map(|hold| format!(", and hold {} is not released", hold.numbers()));
     let (site, hold) = (&job.site, hold.unwrap_or_default());
     let mut message = format!("export {id} of {site} is deleted{links}; the recordings are kept{hold}");
     let wait = shared.cases.as_ref().map(|hub| hub.shorten_after()).unwrap_or_default();

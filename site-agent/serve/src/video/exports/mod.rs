@@ -9,6 +9,7 @@ pub(crate) mod create;
 mod cut_copy;
 mod files;
 mod gather;
+mod hold;
 mod http;
 mod left_out;
 mod link_page;

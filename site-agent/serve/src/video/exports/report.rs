@@ -54,7 +54,10 @@ pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) 
         page.fact("Chosen recorder", recorder);
     }
     if let Some(hold) = &job.hold {
-        page.fact("Hold", &format!("number {} was placed, until {}", hold.hold, times.at(hold.until_us)));
+        page.fact(
+            "Hold",
+            &format!("number {} was placed, until {}", hold.numbers(), times.at(hold.until_us)),
+        );
     }
     page.code_fact("Export", &job.id);
     authorities.iter().for_each(|fingerprint| page.authority(fingerprint));
