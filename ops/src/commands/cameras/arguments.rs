@@ -94,7 +94,7 @@ pub struct Add {
     /// Camera ID; can't be changed later [default: derived from the device name]
     #[arg(index = 2, value_parser = slug, required_unless_present_any = ["all", "address"])]
     pub(super) camera: Option<String>,
-    /// Add every ONVIF camera that is found and accepts the login
+    /// Add every ONVIF camera that is found and accepts the login. The command fails if it has to leave one out
     #[arg(long, conflicts_with_all = ["camera", "name", "sub_url", "onvif"])]
     all: bool,
     /// Add the ONVIF camera at this address

@@ -20,10 +20,10 @@ use crate::client::{Client, Verbatim};
 pub use arguments::Action;
 use arguments::{Add, Mode, Set, Settings, Site};
 
-/// `holdfast camera`
+/// `holdfast camera`. Returns whether it has left no camera out.
 pub fn run(command: &Action) -> anyhow::Result<bool> {
     let site = command.site();
-    Session { client: site.common.open()?, site }.run(command).map(|()| true)
+    Session { client: site.common.open()?, site }.run(command)
 }
 
 /// The result of adding cameras.
@@ -44,15 +44,15 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    fn run(&self, action: &Action) -> anyhow::Result<()> {
-        match action {
+    fn run(&self, action: &Action) -> anyhow::Result<bool> {
+        let done = match action {
             Action::Find(find) => {
                 let password = password_of(find.user.as_deref())?;
                 let search =
                     CameraSearch { username: find.user.clone(), password, address: find.address.clone() };
                 self.show(self.search(&search)?, render::devices)
             }
-            Action::Add(add) => self.add(add),
+            Action::Add(add) => return self.add(add),
             Action::Set(set) => self.set(set),
             Action::Remove(remove) => {
                 let path = self.path(&format!("cameras/{}?dry_run={}", remove.camera, remove.dry_run));
@@ -92,10 +92,11 @@ impl Session<'_> {
                 let body = CameraRollback { to: rollback.revision, base_revision: None, dry_run, force };
                 self.show(self.post("camera-rollback", &body)?, render::revision)
             }
-        }
+        };
+        done.map(|()| true)
     }
 
-    fn add(&self, add: &Add) -> anyhow::Result<()> {
+    fn add(&self, add: &Add) -> anyhow::Result<bool> {
         note_doubts(&add.settings);
         let password = password_of(add.settings.user.as_deref())?;
         let submit = |proposals: Vec<CameraDefinition>| -> anyhow::Result<Added<'static>> {
@@ -124,7 +125,7 @@ impl Session<'_> {
                 all_added && !found.devices.is_empty(),
                 "found no new camera that can be recorded with this login"
             );
-            return self.show(found, |_: &FoundDevices| "There is nothing new to add.\n".to_owned());
+            return self.site.common.show(true, &found, "There is nothing new to add.\n");
         }
         if add.camera.is_some() && proposals.len() > 1 {
             eprintln!(
@@ -136,10 +137,11 @@ impl Session<'_> {
         self.show_added(&Added { devices: Some(&found.devices), ..submit(proposals)? })
     }
 
-    fn show_added(&self, added: &Added<'_>) -> anyhow::Result<()> {
+    fn show_added(&self, added: &Added<'_>) -> anyhow::Result<bool> {
         let warning = added.line_warning.as_ref().map(|warning| format!("{warning}\n"));
-        let text = render::revision(&added.revision) + &warning.unwrap_or_default();
-        self.site.common.show(true, added, &text).map(drop)
+        let left_out = render::left_out(added.devices.unwrap_or_default());
+        let text = render::revision(&added.revision) + &warning.unwrap_or_default() + &left_out;
+        self.site.common.show(left_out.is_empty(), added, &text)
     }
 
     fn set(&self, set: &Set) -> anyhow::Result<()> {

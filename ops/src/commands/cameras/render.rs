@@ -2,7 +2,7 @@
 
 use api::cameras::{
     CameraAction, CameraDiagnosis, CameraRevision, CameraRevisionState, CameraRevisions, CameraSource,
-    ConfiguredCameras, DeviceState, FoundDevices, StreamDiagnosis, TestedStream,
+    ConfiguredCameras, DeviceState, FoundDevice, FoundDevices, StreamDiagnosis, TestedStream,
 };
 use wire::UnixMicros;
 
@@ -52,6 +52,16 @@ pub(super) fn devices(found: &FoundDevices) -> String {
         ]);
     }
     table.render(colours())
+}
+
+/// A line for each camera of a search that isn't recorded yet, and can't be added.
+pub(super) fn left_out(devices: &[FoundDevice]) -> String {
+    let left_out =
+        devices.iter().filter(|device| device.state != DeviceState::Added && device.proposal.is_none());
+    let line = |FoundDevice { name, address, detail, .. }: &FoundDevice| {
+        clean(&format!("NOT added: {name} at {address}: {detail}")) + "\n"
+    };
+    left_out.map(line).collect()
 }
 
 pub(super) fn cameras(list: &ConfiguredCameras) -> String {
@@ -158,5 +168,28 @@ mod tests {
             listed.contains("Smoke") && listed.contains("(State)") && !listed.contains('\x1b'),
             "{listed}"
         );
+    }
+
+    #[test]
+    fn a_camera_that_refuses_the_login_is_left_out_and_one_that_is_recorded_is_not() {
+        let device = |name: &str, state| FoundDevice {
+            address: "10.0.0.5".to_owned(),
+            service: String::new(),
+            name: name.to_owned(),
+            model: String::new(),
+            state,
+            detail: "it has refused the login".to_owned(),
+            camera: None,
+            moved_to: None,
+            streams: Vec::new(),
+            proposal: (state == DeviceState::Ready).then(Default::default),
+        };
+        let devices = [
+            device("till", DeviceState::Ready),
+            device("door", DeviceState::Added),
+            device("safe", DeviceState::LoginRefused),
+        ];
+        assert_eq!(left_out(&devices[..2]), "");
+        assert_eq!(left_out(&devices), "NOT added: safe at 10.0.0.5: it has refused the login\n");
     }
 }

@@ -31,10 +31,10 @@ fn cameras_are_found_and_added_from_the_hub_and_a_wrong_login_is_tried_once() {
         start(scene)?;
         let rig = &scene.rig;
         says(holdfast(rig, Site, "find shop-1", ""), "requires a username and a password")?;
-        says(
-            holdfast(rig, Hub, "add shop-1 --all --user admin", PASSWORD),
-            "1 (add door, add till) was applied",
-        )?;
+        let some = holdfast(rig, Hub, "add shop-1 --all --user admin", PASSWORD);
+        let some = some.err().context("it has succeeded without two cameras")?.to_string();
+        ensure!(some.contains("1 (add door, add till) was applied"), "{some}");
+        ensure!(some.matches("NOT added").count() == 2, "{some}");
         fails(
             holdfast(rig, Hub, "add shop-1 --all --user admin", PASSWORD),
             "has refused this login before",

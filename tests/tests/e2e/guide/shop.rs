@@ -72,7 +72,8 @@ impl Shop {
         let printed = join(hub, &add_site, &self.machine)?;
         ensure!(self.machine.run(&printed).is_err(), "the line from the shell's history worked again");
         eventually(hub, &self.adapt("holdfast camera list shop-1 --json"), |list| list["connected"] == true)?;
-        let message = run_typing(hub, &add_found, PASSWORD)?;
+        let message = run_typing(hub, &format!("{} || echo exit status $?", add_found.trim_end()), PASSWORD)?;
+        ensure!(message.contains("exit status 1"), "it has succeeded without a camera: {message}");
         let listed = hub.run(&self.adapt("holdfast camera list shop-1"))?;
         ensure!(listed.contains("till") && !listed.contains("door"), "{message}{listed}");
         ensure!(message.contains("refused this login"), "the wrong password isn't reported: {message}");
