@@ -16,7 +16,7 @@ use ureq::http::Method;
 
 use super::password::read_password;
 use super::{print, print_result};
-use crate::client::{Client, Verbatim};
+use crate::client::{Client, Verbatim, clean};
 pub use arguments::Action;
 use arguments::{Add, Mode, Set, Settings, Site};
 
@@ -117,8 +117,7 @@ impl Session<'_> {
         if !self.site.common.json {
             print(&render::devices(&found))?;
         }
-        let mut proposals: Vec<_> =
-            found.devices.iter().filter_map(|device| device.proposal.clone()).collect();
+        let proposals: Vec<_> = found.devices.iter().filter_map(|device| device.proposal.clone()).collect();
         if proposals.is_empty() {
             let all_added = found.devices.iter().all(|device| device.state == DeviceState::Added);
             ensure!(
@@ -127,13 +126,13 @@ impl Session<'_> {
             );
             return self.site.common.show(true, &found, "There is nothing new to add.\n");
         }
-        if add.camera.is_some() && proposals.len() > 1 {
-            eprintln!(
-                "The id goes to the first of {} new cameras. Leave it out to add them all.",
-                proposals.len()
-            );
-            proposals.truncate(1);
-        }
+        ensure!(
+            add.camera.is_none() || proposals.len() == 1,
+            "nothing was added, since the device has {} new cameras for this one id. Leave the id out to add them all, or \
+             choose one with --url: {}",
+            proposals.len(),
+            clean(&Vec::from_iter(proposals.iter().map(|proposal| proposal.url.as_str())).join(", "))
+        );
         self.show_added(&Added { devices: Some(&found.devices), ..submit(proposals)? })
     }
 
