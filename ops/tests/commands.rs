@@ -531,6 +531,10 @@ async fn doubtful_input_is_refused_with_a_spelling_that_is_accepted() {
     }
     let ran = hub.run(&["events", "--from", "14.11.2023 10:13 PM", "--to", "+2m"]).await;
     assert!(!ran.ok && ran.err.contains("10:13 PM Europe/Berlin"), "{}", ran.err);
+    for command in ["gaps", "report"] {
+        let ran = hub.run(&[command, "--site", "shop-7", "--since", "14.11.2023 10:13 PM"]).await;
+        assert!(!ran.ok && ran.err.contains("10:13 PM Europe/Berlin"), "{}", ran.err);
+    }
     for (since, cause) in [("7", "with a unit"), ("2025-10-26 02:30 Europe/Berlin", "twice")] {
         let ran = hub.run(&["gaps", "--since", since]).await;
         assert!(!ran.ok && ran.err.contains(cause), "{}", ran.err);

@@ -58,7 +58,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         None => args.range.read(&clock)?,
     };
     let target = args.common.open()?;
-    let (from, to) = site.map_or(Ok((range.from, range.to)), |site| range.at_site(site, &target, &clock))?;
+    let (from, to) = range.of_summary(site, &target, &clock)?;
     let mut query = Serializer::new(String::new());
     let keys = if args.footage.is_some() { ["footage_from", "footage_to"] } else { ["from", "to"] };
     query.append_pair(keys[0], &from.0.to_string()).append_pair(keys[1], &to.0.to_string());

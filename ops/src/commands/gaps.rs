@@ -3,15 +3,14 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use anyhow::ensure;
 use api::footage::{FootageSource, Gap, Gaps, Incident};
 use api::names::SiteNames;
-use input::time::Role;
 use wire::UnixMicros;
 
 use super::common::CommonArgs;
+use super::range::Range;
 use super::table::{Cell, Table, Tone, cell, number};
-use super::time::{Clock, micros};
+use super::time::Clock;
 use super::{human, seconds, slug};
 use crate::client::{Verbatim, clean};
 use crate::duration;
@@ -29,8 +28,8 @@ Not counted as missing: footage still being sent, footage kept at its site by po
 The exit status is 0 only if every gap has a known cause, including gaps shorter than --min.")]
 pub struct Args {
     /// How far back to look: 90s, 30m, 24h, 7d, or a time such as yesterday; at most 31d
-    #[arg(long, value_name = "TIME", default_value = "24h", allow_hyphen_values = true, value_parser = since)]
-    since: Duration,
+    #[arg(long, value_name = "TIME", default_value = "24h", allow_hyphen_values = true)]
+    since: String,
     /// Only this site
     #[arg(long, value_parser = slug)]
     site: Option<String>,
@@ -47,29 +46,21 @@ pub struct Args {
     common: CommonArgs,
 }
 
-pub(super) fn since(text: &str) -> anyhow::Result<Duration> {
-    let clock = Clock::system();
-    let time = clock.read("--since", text, Role::Past).map(|start| clock.now.since(micros(&start)));
-    time.or_else(|no_time| match duration::parse(text) {
-        Err(_) if text.contains(':') => Err(anyhow::anyhow!("{no_time:#}")),
-        length => Ok(length?),
-    })
-}
-
 /// `holdfast gaps`. Returns whether every gap has a cause.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    ensure!(!args.since.is_zero(), "--since must be longer than 0");
     let clock = Clock::system();
+    let range = Range::since(&args.since, &clock)?;
     let target = args.common.open()?;
-    let gaps = target.get_typed::<Verbatim<Gaps>>("list of gaps", &args.path(clock.now))?.value;
+    let (from, to) = range.of_summary(args.site.as_deref(), &target, &clock)?;
+    let gaps = target.get_typed::<Verbatim<Gaps>>("list of gaps", &args.path(from, to))?.value;
     let text = describe(&gaps, &clock, super::colours());
     args.common.show(gaps.unexplained == 0, &gaps, &text)
 }
 
 impl Args {
-    fn path(&self, now: UnixMicros) -> String {
-        let (from, min) = (now - self.since, self.min.as_millis());
-        let mut path = format!("/gaps?from={}&to={}&min_ms={min}", from.0, now.0);
+    fn path(&self, from: UnixMicros, to: UnixMicros) -> String {
+        let min = self.min.as_millis();
+        let mut path = format!("/gaps?from={}&to={}&min_ms={min}", from.0, to.0);
         for (name, value) in [("site", &self.site), ("camera", &self.camera), ("stream", &self.stream)] {
             if let Some(value) = value {
                 let _ = write!(path, "&{name}={value}");

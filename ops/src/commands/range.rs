@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, bail, ensure};
 use api::error::ErrorKind;
 use api::footage::{SiteList, SiteSummary};
 use input::time::{Moment, Role};
@@ -104,6 +104,19 @@ impl Range {
         }
     }
 
+    /// The time from `--since` until now. That option also takes a length, such as `7d`.
+    pub(super) fn since(text: &str, clock: &Clock) -> anyhow::Result<Self> {
+        let (from, typed) = match Typed::read("--since", text, Role::Past, clock) {
+            Ok(typed) => (micros(&typed.moment), vec![typed]),
+            Err(no_time) => match crate::duration::parse(text) {
+                Err(_) if text.contains(':') => return Err(no_time),
+                length => (clock.now - length.context("--since")?, Vec::new()),
+            },
+        };
+        ensure!(from < clock.now, "--since must be longer than 0, or a time in the past");
+        Ok(Self { from, to: clock.now, typed, open_day: None })
+    }
+
     /// A second, or a minute if it begins on one.
     pub(super) fn moment(option: &'static str, text: &str, clock: &Clock) -> anyhow::Result<Self> {
         let typed = Typed::read(option, text, Role::Past, clock)?;
@@ -161,6 +174,16 @@ impl Range {
             bail!("--from: `{time}` is still to come today: write \"today {time}\" or \"yesterday {time}\"");
         }
         Ok((self.from, self.to))
+    }
+
+    /// Like [`Self::at_site`], for a summary of one site or of all. One of all sites is in this machine's time.
+    pub(super) fn of_summary(
+        &self,
+        site: Option<&str>,
+        daemon: &Client,
+        clock: &Clock,
+    ) -> anyhow::Result<(UnixMicros, UnixMicros)> {
+        site.map_or(Ok((self.from, self.to)), |site| self.at_site(site, daemon, clock))
     }
 
     /// Like [`Self::at_site`], for a search of several sites. No `sites` stand for all whose zone is known.
@@ -279,5 +302,26 @@ mod tests {
         let open_day = |from| Range::past_or_future(from, "+10m", &Clock::utc(NOW)).unwrap().open_day;
         assert_eq!(open_day("23:00").as_deref(), Some("23:00"));
         assert_eq!([open_day("22:00"), open_day("today 23:00")], [None, None]);
+    }
+
+    #[test]
+    fn since_is_a_length_or_a_time_that_may_need_its_zone() {
+        let clock = Clock::utc(NOW);
+        let in_berlin = |text| {
+            let range = Range::since(text, &clock)?;
+            range.check_zone("shop-1", Some("Europe/Berlin"), &clock).map(|()| range.to.since(range.from))
+        };
+        for text in ["2h", "-2h", "21:13:20 Europe/Berlin"] {
+            assert_eq!(in_berlin(text).unwrap(), 2 * HOUR, "{text}");
+        }
+        for (text, advice) in [
+            ("14:05", r#"--since "14:05 Europe/Berlin""#),
+            ("7", "with a unit"),
+            ("0", "longer than 0"),
+            ("today 23:00", "in the past"),
+        ] {
+            let refusal = format!("{:#}", in_berlin(text).unwrap_err());
+            assert!(refusal.contains(advice), "{refusal}");
+        }
     }
 }

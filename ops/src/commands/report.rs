@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use api::report::{RecordingReport, ReportedSite};
 use api::spreadsheet::Separator;
-use wire::{SiteId, UnixMicros};
+use wire::SiteId;
 
 use super::common::CommonArgs;
-use super::gaps;
 use super::range::Range;
 use super::table::{Table, Tone, cell, number};
 use super::time::Clock;
@@ -26,8 +25,8 @@ COUNTED is the share of it in which the cameras were to be recorded. Lengths of 
 The exit status is 0 only if everything is known to be recorded and no drill failed.")]
 pub struct Args {
     /// How far back to look: 90s, 30m, 24h, 7d, or a time such as yesterday
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = gaps::since, conflicts_with_all = ["from", "to"])]
-    since: Option<Duration>,
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, conflicts_with_all = ["from", "to"])]
+    since: Option<String>,
     /// Start time [default: 24 hours before --to]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     from: Option<String>,
@@ -50,10 +49,12 @@ pub struct Args {
 /// `holdfast report`. Returns whether everything was recorded and no drill failed.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
-    let (from, to) = args.period(&clock)?;
+    let period = args.period(&clock)?;
+    let hub = args.common.open()?;
+    let (from, to) = period.of_summary(args.site.as_ref().map(SiteId::as_str), &hub, &clock)?;
     let site = args.site.as_ref().map(|site| format!("&site={site}")).unwrap_or_default();
     let path = format!("/report?from={}&to={}{site}", from.0, to.0);
-    let answer = args.common.open()?.get_typed::<Verbatim<RecordingReport>>("report", &path);
+    let answer = hub.get_typed::<Verbatim<RecordingReport>>("report", &path);
     let report = answer.context("ask the hub for its report")?.value;
     let separator = if args.semicolons { Separator::Semicolon } else { Separator::Comma };
     let text = match args.csv {
@@ -64,13 +65,15 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 impl Args {
-    fn period(&self, clock: &Clock) -> anyhow::Result<(UnixMicros, UnixMicros)> {
-        if let Some(since) = self.since {
-            ensure!(!since.is_zero(), "--since must be longer than 0");
-            return Ok((clock.now - since, clock.now));
+    fn period(&self, clock: &Clock) -> anyhow::Result<Range> {
+        if let Some(since) = &self.since {
+            return Range::since(since, clock);
         }
-        let range = Range::past(self.from.as_deref(), self.to.as_deref(), clock)?;
-        Ok((if self.from.is_some() { range.from } else { range.to - DAY }, range.to))
+        let mut range = Range::past(self.from.as_deref(), self.to.as_deref(), clock)?;
+        if self.from.is_none() {
+            range.from = range.to - DAY;
+        }
+        Ok(range)
     }
 }
 
@@ -130,6 +133,7 @@ fn describe(report: &RecordingReport, clock: &Clock, colours: bool) -> String {
 mod tests {
     use api::footage::Period;
     use api::report::{CauseTotal, ReportedGap};
+    use wire::UnixMicros;
 
     use super::*;
 
