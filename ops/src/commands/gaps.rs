@@ -25,7 +25,7 @@ const NAMES_MAX: usize = 3;
 #[command(after_help = "\
 Ongoing gaps come first, then the longest. Cameras of a site that failed together take one line; --json lists each.
 Not counted as missing: footage still being sent, footage kept at its site by policy, footage deleted by retention.
-The exit status is 0 only if every gap has a known cause, including gaps shorter than --min.")]
+The exit status is 0 only if all of the time could be checked, and every gap has a known cause, including those shorter than --min.")]
 pub struct Args {
     /// How far back to look: 90s, 30m, 24h, 7d, or a time such as yesterday; at most 31d
     #[arg(long, value_name = "TIME", default_value = "24h", allow_hyphen_values = true)]
@@ -46,7 +46,7 @@ pub struct Args {
     common: CommonArgs,
 }
 
-/// `holdfast gaps`. Returns whether every gap has a cause.
+/// `holdfast gaps`. Returns whether the list is complete, and every gap has a cause.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     let range = Range::since(&args.since, &clock)?;
@@ -54,7 +54,12 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     let (from, to) = range.of_summary(args.site.as_deref(), &target, &clock)?;
     let gaps = target.get_typed::<Verbatim<Gaps>>("list of gaps", &args.path(from, to))?.value;
     let text = describe(&gaps, &clock, super::colours());
-    args.common.show(gaps.unexplained == 0, &gaps, &text)
+    args.common.show(is_complete(&gaps) && gaps.unexplained == 0, &gaps, &text)
+}
+
+/// Whether no further gaps can be hidden, as they can at a site that is away or on a node that is down.
+fn is_complete(gaps: &Gaps) -> bool {
+    gaps.unknown.is_empty() && gaps.not_kept_here.is_empty()
 }
 
 impl Args {
@@ -168,7 +173,7 @@ fn rest(gaps: &Gaps, not_printed: usize) -> Vec<String> {
     let elsewhere = gaps.not_kept_here.iter();
     lines.extend(elsewhere.map(|(site, why)| format!("NOT checked: {site}: {}", clean(why))));
     lines.push(match (gaps.missing_s > 0.0, gaps.unexplained) {
-        (false, _) if gaps.unknown.is_empty() => "no gaps".to_owned(),
+        (false, _) if is_complete(gaps) => "no gaps".to_owned(),
         (false, _) => "no known gaps".to_owned(),
         (true, 0) => format!("{} missing; every gap has a known cause", seconds(gaps.missing_s)),
         (true, count) => format!(
@@ -178,6 +183,9 @@ fn rest(gaps: &Gaps, not_printed: usize) -> Vec<String> {
             seconds(gaps.unexplained_s)
         ),
     });
+    if !is_complete(gaps) {
+        lines.push("NOT complete: there may be more gaps in what couldn't be checked".to_owned());
+    }
     lines
 }
 

@@ -3,6 +3,7 @@ use serde_json::{Value, json};
 use super::*;
 
 const BEGIN: i64 = 1_700_000_000;
+const INCOMPLETE: &str = "NOT complete: there may be more gaps in what couldn't be checked";
 
 fn gap(site: &str, camera: &str, (from, to): (i64, i64), cause: Option<&str>, detail: &str) -> Value {
     let at = |seconds: i64| (BEGIN + seconds) * 1_000_000;
@@ -53,11 +54,11 @@ fn one_outage_is_one_line_and_ongoing_gaps_come_first() {
         ("Köln Süd (shop-2) a", "59 s recorder down not running"),
         ("shop-1 a", "10 s recorder down not running"),
     ];
-    assert_eq!(lines.len(), expected.len() + 2, "{text}");
+    assert_eq!(lines.len(), expected.len() + 3, "{text}");
     for (line, (begins, ends)) in lines[1..].iter().zip(expected) {
         assert!(line.starts_with(begins) && line.ends_with(ends), "`{begins} … {ends}`: {text}");
     }
-    assert_eq!(lines.last().unwrap(), "8 min missing; every gap has a known cause");
+    assert_eq!(lines[expected.len() + 1..], ["8 min missing; every gap has a known cause", INCOMPLETE]);
 }
 
 #[test]
@@ -68,7 +69,8 @@ fn omitted_gaps_are_reported() {
     let expected = [
         "not configured to be recorded: shop-1/old: not configured",
         "NOT checked: shop-9: its footage is stored on node hub-2",
-        "no gaps",
+        "no known gaps",
+        INCOMPLETE,
     ];
     assert_eq!(lines(&text), expected);
     let counts = json!({
