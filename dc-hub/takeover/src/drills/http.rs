@@ -95,7 +95,7 @@ async fn stop_drill(
         false => drills
             .stop(&running, &caller.acting_as(&by))
             .await
-            .map_err(|why| ApiError::new(ErrorKind::NotDecided, why))?,
+            .map_err(|(kind, why)| ApiError::new(kind, why))?,
     };
     Ok(dry_run.outcome(StoppedDrill { id, sites }, message))
 }

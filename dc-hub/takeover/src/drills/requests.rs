@@ -6,15 +6,19 @@ use std::time::Duration;
 use api::drills::{DrillOutcome, DrillRequest, SiteOutcome};
 use control_log::{CommittedProposal, ProposeError};
 use decide::SiteId;
-use decide::control::{ControlCommand, ControlState, DrillKind, DrillSpec};
+use decide::control::{CommandRefusal, ControlCommand, ControlState, DrillKind, DrillSpec};
 use futures::future::join_all;
 use jiff::Timestamp;
+use serve::ErrorKind;
 use wire::UnixMicros;
 
 use super::{DrillService, kinds};
 
 /// How long to wait until a new log entry is applied on this node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What has become of a request to stop at each site, or why the drill goes on at some.
+type Stopped = Result<BTreeMap<SiteId, String>, (ErrorKind, String)>;
 
 impl DrillService {
     /// Starts a drill at every site that allows it.
@@ -51,11 +55,7 @@ impl DrillService {
     }
 
     /// Ends a drill early, where that is possible.
-    pub async fn stop(
-        &self,
-        running: &BTreeMap<SiteId, u64>,
-        by: &str,
-    ) -> Result<BTreeMap<SiteId, String>, String> {
+    pub async fn stop(&self, running: &BTreeMap<SiteId, u64>, by: &str) -> Stopped {
         let stop = |(site, drill): (&SiteId, &u64)| {
             let command = ControlCommand::EndSimulatedFailure {
                 site: site.clone(),
@@ -63,16 +63,9 @@ impl DrillService {
                 by: Some(by.to_owned()),
             };
             let site = site.clone();
-            async move {
-                let message = match self.inner.log.propose(command).await {
-                    Ok(CommittedProposal { outcome: Ok(_), .. }) => "stopped".to_owned(),
-                    Ok(CommittedProposal { outcome: Err(refusal), .. }) => refusal.to_string(),
-                    Err(error) => return Err(format!("the drill may still be running at {site}: {error}")),
-                };
-                Ok((site, message))
-            }
+            async move { (site, self.inner.log.propose(command).await) }
         };
-        join_all(running.iter().map(stop)).await.into_iter().collect()
+        stopped(join_all(running.iter().map(stop)).await)
     }
 
     /// Proposes a command and waits until it is applied on this node as well, so that the client finds the
@@ -118,6 +111,23 @@ impl DrillService {
     }
 }
 
+/// Sums up the log's answers to the requests to stop. A failure that is over already counts as stopped.
+fn stopped(answers: Vec<(SiteId, Result<CommittedProposal, ProposeError>)>) -> Stopped {
+    let message = |(site, answer): (SiteId, Result<CommittedProposal, ProposeError>)| match answer
+        .map(|committed| committed.outcome)
+    {
+        Ok(Ok(_)) => Ok((site, "stopped".to_owned())),
+        Ok(Err(refusal @ CommandRefusal::SiteCutOff(_))) => {
+            Err((ErrorKind::Refused, format!("the drill goes on, since {refusal}")))
+        }
+        Ok(Err(refusal)) => Ok((site, refusal.to_string())),
+        Err(error) => {
+            Err((ErrorKind::NotDecided, format!("the drill may still be running at {site}: {error}")))
+        }
+    };
+    answers.into_iter().map(message).collect()
+}
+
 /// Checks the command against the present state.
 fn check(state: &ControlState, site: &SiteId, order: DrillSpec) -> Result<(), String> {
     let mut copy = state.clone();
@@ -161,5 +171,21 @@ mod tests {
     fn a_drill_is_named_by_its_time() {
         assert_eq!(new_id(UnixMicros(1_750_000_000_000_000), 0x1_0abc), "20250615-150640-0abc");
         assert!(wire::id::check_slug(&new_id(UnixMicros(i64::MAX), 7)).is_ok());
+    }
+
+    #[test]
+    fn a_stop_fails_if_the_drill_may_go_on_at_some_site() {
+        let site = |name: &str| SiteId::new(name).unwrap();
+        let committed = |outcome| Ok(CommittedProposal { index: 1, outcome });
+        let with =
+            |answer| stopped(vec![(site("shop-1"), committed(Ok(Vec::new()))), (site("shop-2"), answer)]);
+        let over = with(committed(Err(CommandRefusal::NoChange))).unwrap();
+        assert_eq!(Vec::from_iter(over.into_values()), ["stopped", "there is nothing to change"]);
+        let (kind, why) = with(committed(Err(CommandRefusal::SiteCutOff(site("shop-2"))))).unwrap_err();
+        assert_eq!(kind, ErrorKind::Refused);
+        assert!(why.starts_with("the drill goes on, since shop-2 is disconnected"), "{why}");
+        let (kind, why) = with(Err(ProposeError::NoLeader)).unwrap_err();
+        assert_eq!(kind, ErrorKind::NotDecided);
+        assert!(why.starts_with("the drill may still be running at shop-2"), "{why}");
     }
 }
