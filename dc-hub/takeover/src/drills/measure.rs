@@ -10,6 +10,7 @@ use archive::{ArchiveReader, StoredEntry};
 use media::read::{picture_hash, segment_frames};
 use timeline::coverage::RecorderRun;
 use timeline::runs::SiteRunIndex;
+use wire::proto::Fragment;
 use wire::{LedgerId, OriginKind, SiteId, StreamId, TimeRange, UnixMicros};
 
 /// The longest gap between consecutive segments of one recorder: the duration of a frame or two.
@@ -79,7 +80,7 @@ pub(super) fn site_frames(
     stream: &StreamId,
     span: Span,
 ) -> anyhow::Result<u64> {
-    Ok(frames_within(&segments(archive, site, stream, span)?, false, span))
+    Ok(frames_within(&fragments(&segments(archive, site, stream, span)?, false), span))
 }
 
 /// For each of the site's own segments in a span, whether its footage is here.
@@ -103,14 +104,27 @@ pub(super) fn count(
     let mut found = FrameComparison::default();
     let Some(whole) = extent(&recorded.standby) else { return Ok(found) };
     let segments = segments(archive, site, stream, whole)?;
+    let of_site = fragments(&segments, false);
+    let of_standby = fragments(&segments, true);
     for both in recorded.site.iter().filter_map(|span| shared(*span, whole)) {
-        let expected = frames_within(&segments, false, both);
-        let missing = expected.saturating_sub(frames_within(&segments, true, both));
-        let is_loss = both.1.since(both.0).mul_f64(missing as f64 / expected.max(1) as f64) > COUNT_ERROR_MAX;
-        found.compared += expected;
-        found.lost += if is_loss { missing } else { 0 };
+        let part = count_within(&of_site, &of_standby, both);
+        found.compared += part.compared;
+        found.lost += part.lost;
     }
     Ok(found)
+}
+
+/// Counts the frames of a span that both have recorded. A small difference is a loss only if the standby has noticed one, and the
+/// site hasn't.
+fn count_within(of_site: &[&Fragment], of_standby: &[&Fragment], both: Span) -> FrameComparison {
+    let expected = frames_within(of_site, both);
+    let missing = expected.saturating_sub(frames_within(of_standby, both));
+    let has_loss = |fragments: &[&Fragment]| {
+        fragments.iter().any(|fragment| fragment.frames_lost && share_within(fragment, both) > 0.0)
+    };
+    let is_many = both.1.since(both.0).mul_f64(missing as f64 / expected.max(1) as f64) > COUNT_ERROR_MAX;
+    let is_loss = is_many || (has_loss(of_standby) && !has_loss(of_site));
+    FrameComparison { compared: expected, lost: if is_loss { missing.max(1) } else { 0 }, altered: 0 }
 }
 
 /// From the start of the first span to the end of the last.
@@ -122,18 +136,23 @@ pub(super) fn shared(one: Span, other: Span) -> Option<Span> {
     Some((one.0.max(other.0), one.1.min(other.1))).filter(|(from, to)| from < to)
 }
 
-fn frames_within(segments: &[(StoredEntry, bool)], of_standby: bool, span: Span) -> u64 {
+fn fragments(segments: &[(StoredEntry, bool)], of_standby: bool) -> Vec<&Fragment> {
     let own = segments.iter().filter(|(_, standby)| *standby == of_standby);
-    let frames = own
-        .filter_map(|(located, _)| located.entry.segment())
-        .flat_map(|segment| &segment.fragments)
-        .map(|fragment| {
-            let (start, length) =
-                (UnixMicros(fragment.start_us), f64::from(fragment.duration_90k.max(1)) / 90_000.0);
-            let share_before = |at: UnixMicros| (at.since(start).as_secs_f64() / length).min(1.0);
-            f64::from(fragment.video_frames) * (share_before(span.1) - share_before(span.0))
-        });
+    own.filter_map(|(located, _)| located.entry.segment()).flat_map(|segment| &segment.fragments).collect()
+}
+
+fn frames_within(fragments: &[&Fragment], span: Span) -> u64 {
+    let frames =
+        fragments.iter().map(|fragment| f64::from(fragment.video_frames) * share_within(fragment, span));
     frames.sum::<f64>().round() as u64
+}
+
+/// How much of a fragment lies within a span, from 0 to 1.
+fn share_within(fragment: &Fragment, span: Span) -> f64 {
+    let length = f64::from(fragment.duration_90k.max(1)) / 90_000.0;
+    let share_before =
+        |at: UnixMicros| (at.since(UnixMicros(fragment.start_us)).as_secs_f64() / length).min(1.0);
+    share_before(span.1) - share_before(span.0)
 }
 
 /// Compares two recordings.
@@ -261,5 +280,32 @@ mod tests {
         assert_eq!(merge_spans(spans.clone()), [(at(0), at(12)), (at(20), at(40))]);
         assert_eq!(longest_gap(spans.clone(), (at(5), at(35))), Some((at(12), at(20))));
         assert_eq!(longest_gap(spans, (at(25), at(35))), None);
+    }
+
+    #[test]
+    fn counting_finds_a_large_loss_and_a_small_one_that_only_the_standby_has_noticed() {
+        // Thirty seconds of 25 frames, of which two seconds lack `missing` each.
+        let recording = |missing: u32, is_noticed: bool| {
+            Vec::from_iter((0..30).map(|second| {
+                let is_hit = (10..12).contains(&second);
+                Fragment {
+                    start_us: at(second).0,
+                    duration_90k: 90_000,
+                    video_frames: if is_hit { 25 - missing } else { 25 },
+                    frames_lost: is_hit && is_noticed,
+                    ..Fragment::default()
+                }
+            }))
+        };
+        let lost = |site: &[Fragment], standby: &[Fragment], end: i64| {
+            count_within(&Vec::from_iter(site), &Vec::from_iter(standby), (at(0), at(end))).lost
+        };
+        let whole = recording(0, false);
+        let noticed = recording(4, true);
+        assert_eq!(lost(&whole, &recording(20, false), 30), 40);
+        assert_eq!(lost(&whole, &noticed, 30), 8);
+        assert_eq!(lost(&whole, &noticed, 10), 0, "the loss came later");
+        assert_eq!(lost(&noticed, &noticed, 30), 0, "the camera has lost them");
+        assert_eq!(lost(&whole, &recording(1, false), 30), 0, "frames reach the two at different times");
     }
 }

@@ -426,6 +426,8 @@ pub(super) mod tests {
         problem(interrupted, beside(), FRAMES, "interrupted: another leader");
         let given_up = RecordedSpans { standby: vec![(at(2.7), at(12.0))], ..beside() };
         problem(course(), given_up, FRAMES, "the standby missed 18.0 s");
+        let paused = RecordedSpans { standby: vec![(at(2.7), at(12.0)), (at(15.0), at(33.5))], ..beside() };
+        problem(course(), paused, FRAMES, "the standby missed 3.0 s");
         let alone = RecordedSpans { standby: Vec::new(), ..beside() };
         problem(course(), alone, FRAMES, "till-1/main was not recorded by the standby");
     }
