@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::footage::Coverage;
+use api::footage::{Coverage, CoverageSpan};
 use api::status::FootagePeriod;
 use serde::Serialize;
 use wire::time::rfc3339_seconds;
@@ -45,38 +45,60 @@ pub(super) fn deleted_of<'a>(
     let mut deleted = Vec::new();
     for (stream, pieces) in by_stream {
         let Some(whole) = pieces.iter().copied().reduce(TimeRange::hull) else { continue };
-        for gap in lost_times(daemon, site, stream, whole)? {
-            let parts = pieces.iter().filter_map(|piece| piece.intersect(gap));
-            deleted.extend(parts.map(|part| DeletedPeriod {
-                stream: stream.clone(),
-                from: part.start,
-                to: part.end,
-            }));
-        }
+        deleted.extend(deleted_parts(stream, &pieces, &timeline(daemon, site, stream, whole)?));
     }
     Ok(deleted)
 }
 
-fn lost_times(
+fn deleted_parts(stream: &StreamId, awaited: &[TimeRange], timeline: &[CoverageSpan]) -> Vec<DeletedPeriod> {
+    let gaps = timeline.iter().filter(|span| span.cause.as_deref() == Some(CAUSE));
+    gaps.map(|span| TimeRange::new(span.period.from_us, span.period.to_us))
+        .flat_map(|gap| awaited.iter().filter_map(move |piece| piece.intersect(gap)))
+        .map(|part| DeletedPeriod { stream: stream.clone(), from: part.start, to: part.end })
+        .collect()
+}
+
+fn timeline(
     daemon: &Client,
     site: &SiteId,
     stream: &StreamId,
     range: TimeRange,
-) -> anyhow::Result<Vec<TimeRange>> {
+) -> anyhow::Result<Vec<CoverageSpan>> {
     let selected = SelectedStream {
         site: site.to_string(),
         camera: stream.camera().to_owned(),
         stream: stream.stream().to_owned(),
     };
-    let mut lost = Vec::new();
+    let mut spans = Vec::new();
     let mut from = range.start;
     while from < range.end {
         let to = range.end.min(from + RANGE_MAX);
         let path = selected.path(&format!("coverage?summary=1&from={}&to={}", from.0, to.0));
-        let coverage = daemon.get_typed::<Coverage>("timeline", &path)?.value;
-        let gaps = coverage.spans.iter().filter(|span| span.cause.as_deref() == Some(CAUSE));
-        lost.extend(gaps.map(|span| TimeRange::new(span.period.from_us, span.period.to_us)));
+        spans.extend(daemon.get_typed::<Coverage>("timeline", &path)?.value.spans);
         from = to;
     }
-    Ok(lost)
+    Ok(spans)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_awaited_footage_that_never_reached_the_hub_counts_as_deleted() {
+        let at = |second: i64| UnixMicros(second * 1_000_000);
+        let gap = |from, to, cause: &str| {
+            let span = json!({ "from_us": at(from), "to_us": at(to), "from": "", "to": "", "state": "gap", "cause": cause });
+            serde_json::from_value::<CoverageSpan>(span).unwrap()
+        };
+        let timeline = [gap(0, 20, CAUSE), gap(20, 30, "expired"), gap(30, 40, CAUSE)];
+        let awaited = [TimeRange::new(at(10), at(30)), TimeRange::new(at(40), at(50))];
+        let deleted = deleted_parts(&"till/main".parse().unwrap(), &awaited, &timeline);
+        assert_eq!(
+            Vec::from_iter(deleted.iter().map(ToString::to_string)),
+            ["deleted before it was sent: till/main from 1970-01-01T00:00:10Z to 1970-01-01T00:00:20Z"]
+        );
+    }
 }
