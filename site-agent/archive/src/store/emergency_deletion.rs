@@ -15,7 +15,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use media::{FRAGMENTS_MAX, KEYFRAME_PATIENCE};
-use wire::{OriginKind, TimeRange};
+use wire::{OriginKind, TimeRange, UnixMicros};
 
 use super::confirmations::dating_among;
 use super::disk_space::DiskSpace;
@@ -187,11 +187,8 @@ fn oldest(dir: &Path, may_delete: &EmergencyDeletionFilter<'_>) -> Result<Vec<Em
                 seq.and_then(|seq| dating.other_time(seq.0..seq.0 + 1, TimeRange::new(file.start, file.end)));
             let under_other_time =
                 other_time.map(|time| SegmentFile { start: time.start, end: time.end, ..file.clone() });
-            // The index may be unreadable, so a long segment counts as needed for as long as others can continue it.
-            let while_needed = (file.end.since(file.start) >= KEYFRAME_PATIENCE).then(|| SegmentFile {
-                end: file.end + Duration::from_secs(FRAGMENTS_MAX as u64),
-                ..file.clone()
-            });
+            let end = needed_until(index.as_ref(), &file);
+            let while_needed = (end > file.end).then(|| SegmentFile { end, ..file.clone() });
             if may_delete(&file, acked)
                 && [under_other_time, while_needed].iter().flatten().all(|file| may_delete(file, acked))
             {
@@ -201,4 +198,51 @@ fn oldest(dir: &Path, may_delete: &EmergencyDeletionFilter<'_>) -> Result<Vec<Em
     }
     found.sort_by_key(|one| (!one.is_spare(), one.file.end));
     Ok(found)
+}
+
+/// Returns until when later segments may need a file for its keyframe. Their entries may be missing, so a long segment counts as
+/// needed for as long as others can continue it.
+fn needed_until(index: Option<&Index>, file: &SegmentFile) -> UnixMicros {
+    if file.end.since(file.start) >= KEYFRAME_PATIENCE {
+        return file.end + Duration::from_secs(FRAGMENTS_MAX as u64);
+    }
+    index.and_then(|index| index.needed_until(&file.ledger, file.number, file.end).ok()).unwrap_or(file.end)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{commit, ledger, open_ledger, record, record_rare_keyframes, segment};
+
+    /// Returns the numbers of the files that may be deleted while one second is held.
+    fn deletable(dir: &Path, held_s: i64) -> Vec<u64> {
+        let held = UnixMicros(held_s * 1_000_000);
+        let is_free = |file: &SegmentFile, _: bool| !TimeRange::new(file.start, file.end).contains(held);
+        Vec::from_iter(oldest(dir, &is_free).unwrap().iter().map(|one| one.file.number.0))
+    }
+
+    #[test]
+    fn a_rare_keyframe_stays_with_its_held_frames() {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = Archive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        record_rare_keyframes(&archive, &ledger(1));
+        drop(archive);
+        assert_eq!(deletable(dir.path(), 70), [3, 4, 5]);
+    }
+
+    #[test]
+    fn the_keyframe_before_a_hole_stays_with_the_held_frames_after_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = Archive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        record(&archive, &ledger(1), 1);
+        let (parts, mut after_hole) = segment(&ledger(1), 2);
+        after_hole.fragments[0].key = false;
+        commit(&archive, &ledger(1), (parts, after_hole));
+        record(&archive, &ledger(1), 3);
+        drop(archive);
+        assert_eq!(deletable(dir.path(), 22), [3]);
+        assert_eq!(deletable(dir.path(), 32), [1, 2]);
+    }
 }

@@ -96,7 +96,8 @@ pub fn record_rare_keyframes(archive: &Archive, ledger: &LedgerId) {
     }
 }
 
-fn commit(
+/// Writes a segment's parts to its file, and enters it.
+pub fn commit(
     archive: &Archive,
     ledger: &LedgerId,
     (parts, entry): (Vec<Bytes>, proto::Segment),

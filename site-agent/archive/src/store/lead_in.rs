@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use media::FRAGMENTS_MAX;
 use media::lead_in::{Continuation, HOLE_MAX};
-use wire::proto::Segment;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, TimeRange, UnixMicros};
 
+use super::index::Index;
 use super::{ArchiveReader, Result};
 
 impl ArchiveReader {
@@ -52,16 +52,33 @@ impl ArchiveReader {
             .try_fold(range, |all, stream| Ok(all.hull(self.with_lead_in((site, stream), range)?)))
     }
 
-    /// Returns the end of a segment, or of the last one in its ledger that needs it as a lead-in.
-    pub fn needed_until(&self, ledger: &LedgerId, segment: &Segment) -> Result<UnixMicros> {
-        let mut end_us = segment.end_us;
-        for number in (segment.number..u64::MAX).skip(1).take(FRAGMENTS_MAX) {
+    /// Returns a segment's own `end`, or that of the last one in its ledger that needs it as a lead-in.
+    pub fn needed_until(
+        &self,
+        ledger: &LedgerId,
+        number: SegmentNumber,
+        end: UnixMicros,
+    ) -> Result<UnixMicros> {
+        self.inner.index.needed_until(ledger, number, end)
+    }
+}
+
+impl Index {
+    /// See [`ArchiveReader::needed_until`].
+    pub(super) fn needed_until(
+        &self,
+        ledger: &LedgerId,
+        number: SegmentNumber,
+        mut end: UnixMicros,
+    ) -> Result<UnixMicros> {
+        for number in (number.0..u64::MAX).skip(1).take(FRAGMENTS_MAX) {
             let Some(seq) = self.seq_of(ledger, SegmentNumber(number))? else { break };
-            let entry = self.entry(ledger, seq)?.filter(|entry| Continuation::of(ledger, entry).is_some());
-            let Some(next) = entry.as_ref().and_then(|entry| entry.segment()) else { break };
-            end_us = end_us.max(next.end_us);
+            let entry =
+                self.entry(ledger, seq)?.filter(|(_, entry)| Continuation::of(ledger, entry).is_some());
+            let Some(next) = entry.as_ref().and_then(|(_, entry)| entry.segment()) else { break };
+            end = end.max(UnixMicros(next.end_us));
         }
-        Ok(UnixMicros(end_us))
+        Ok(end)
     }
 }
 
@@ -86,7 +103,8 @@ mod tests {
         assert_eq!([10, 30, 89, 90, 100, 160].map(start_for), [10, 0, 0, 90, 100, 90]);
         let end_for = |number| {
             let (_, entry) = archive.present_segment(&ledger(1), SegmentNumber(number)).unwrap().unwrap();
-            archive.needed_until(&ledger(1), entry.segment().unwrap()).unwrap().0 / S
+            let end = UnixMicros(entry.segment().unwrap().end_us);
+            archive.needed_until(&ledger(1), SegmentNumber(number), end).unwrap().0 / S
         };
         assert_eq!([0, 2, 3].map(end_for), [90, 90, 179]);
     }

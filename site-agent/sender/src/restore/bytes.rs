@@ -12,7 +12,7 @@ use timeline::coverage::SEAM_OVERLAP;
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use wire::proto::GapCause;
-use wire::{LedgerId, OriginKind, RangeSet, Seq, TimeRange, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, SegmentNumber, Seq, TimeRange, UnixMicros};
 
 use super::plan::{BACKLOG, OPEN_SEGMENT, RestoreDecision, RestoreInputs, decide};
 use crate::fetch::{self, FetchReason, FetchResponse, RateLimiter};
@@ -248,7 +248,8 @@ pub(crate) async fn decide_restore(
         let is_partner = placed.ledger.origin.kind() == OriginKind::Partner;
         let seam = if is_partner { SEAM_OVERLAP } else { std::time::Duration::ZERO };
         let start = UnixMicros(placed.segment.start_us) - seam;
-        let end = archive.needed_until(&placed.ledger, &placed.segment)? + seam;
+        let number = SegmentNumber(placed.segment.number);
+        let end = archive.needed_until(&placed.ledger, number, UnixMicros(placed.segment.end_us))? + seam;
         // Footage from a card replaces no live recording, and one part of a partner's copy no other.
         let replaces = |other: &LedgerId| {
             other.origin.kind() == OriginKind::Recorder || placed.ledger.origin.kind() == OriginKind::Card
