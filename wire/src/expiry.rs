@@ -9,6 +9,9 @@ use std::time::Duration;
 use crate::clock::TrustedTime;
 use crate::{TimeRange, UnixMicros};
 
+/// Footage outlasts its age limit while younger footage can't be decoded without it, but by no more than this.
+pub const LEAD_IN_KEPT_MAX: Duration = Duration::from_secs(3600);
+
 /// How long and how much footage of one camera is kept. `None` is no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Limits {

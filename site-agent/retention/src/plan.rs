@@ -154,7 +154,10 @@ impl DeletionRules {
     /// that no hold keeps.
     pub(crate) fn judge(&self, segment: &Segment, camera_bytes: u64, now: Option<TrustedTime>) -> Fate {
         let footage = Footage { time: segment.time, other_time: segment.other_time, camera_bytes };
-        expiry::judge(footage, self.limits(&segment.camera, is_copy(segment)), [], now)
+        let limits = self.limits(&segment.camera, is_copy(segment));
+        let longer = segment.needed_for.min(expiry::LEAD_IN_KEPT_MAX);
+        let age_max = limits.age_max.map(|age| age.saturating_add(longer));
+        expiry::judge(footage, Limits { age_max, ..limits }, [], now)
     }
 
     /// Returns the limits for a camera's own footage or, with `is_copy`, for a partner's copy of it.
@@ -211,6 +214,8 @@ pub struct Segment {
     pub time: TimeRange,
     /// The true time of the segment, if its clock was wrong. See [`Footage::other_time`].
     pub other_time: Option<TimeRange>,
+    /// For how long after its end the segments that continue it need it, to reach their keyframe.
+    pub needed_for: Duration,
     pub bytes: u64,
     /// Whether the hub has acknowledged the segment, or doesn't need it.
     pub acked: bool,

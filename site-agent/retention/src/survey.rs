@@ -307,7 +307,12 @@ fn window(
     let current = (context.is_current_run)(ledger.origin) || context.run_began.is_some_and(is_beside_run);
     let more = found.len() == WINDOW;
     let mut latest = UnixMicros::MIN;
-    let segment = |on_disk: StoredSegment| {
+    let segment = |on_disk: StoredSegment| -> Result<Segment> {
+        // An evicted file is still in the store.
+        let needed_until = match context.evicts {
+            true => on_disk.end,
+            false => context.archive.needed_until(ledger, on_disk.number, on_disk.end)?,
+        };
         let other_time = other_time(&on_disk);
         latest = latest.max(match other_time {
             // The segment has no age yet, but is older than what its run has recorded since the clock was set.
@@ -315,13 +320,14 @@ fn window(
             Some(other) => other.end,
             None => on_disk.end,
         });
-        Segment {
+        Ok(Segment {
             ledger: ledger.clone(),
             seq: on_disk.seq,
             from: on_disk.from,
             camera: camera.clone(),
             time: on_disk.time(),
             other_time,
+            needed_for: needed_until.since(on_disk.end),
             bytes: on_disk.bytes,
             acked,
             age: DeletionSortKey { own: !record.restored, current, end: latest },
@@ -329,7 +335,7 @@ fn window(
             unindexed: None,
             in_order: true,
             in_order_on_disk: true,
-        }
+        })
     };
-    Ok(Window { segments: found.into_iter().map(segment).collect(), more })
+    Ok(Window { segments: found.into_iter().map(segment).collect::<Result<_>>()?, more })
 }

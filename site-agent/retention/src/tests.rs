@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use archive::fixtures::{append, check, gap, ledger, open_ledger, record, segment, site};
+use archive::fixtures::{
+    append, check, gap, ledger, open_ledger, record, record_rare_keyframes, segment, site,
+};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{ClockStep, VaultArchive, VaultChange, layout, read_counts};
 use timeline::coverage::SpanKind;
@@ -131,6 +133,20 @@ fn a_deletion_does_not_explain_the_hole_between_two_segments() {
     let lost = Some(GapCause::LostBeforeReplication);
     assert_eq!([1, 100, 201].map(|at_s| cause_at(&archive, at_s)), [lost, before, lost]);
     assert_ne!(before, lost);
+}
+
+#[test]
+fn a_keyframe_expires_with_the_last_frame_that_needs_it_but_yields_to_a_full_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = recorded(dir.path(), RUN, 0);
+    record_rare_keyframes(&archive, &ledger(RUN));
+    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(1000)), bytes_max: None };
+    let mut worker = new_worker(&archive, DeletionRules { policy, ..for_room(1000, 0) });
+    let mut deleted = |at_s, free| worker.step(&now(at_s), &[(0, free)].into()).unwrap();
+    assert_eq!(deleted(1089, 1000), 0);
+    assert_eq!(deleted(1091, 1000), 3);
+    assert_eq!(deleted(1170, 1000), 0);
+    assert_eq!(deleted(1170, 999), 1);
 }
 
 #[test]

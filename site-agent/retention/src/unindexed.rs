@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use archive::segment_files::{self, SegmentFile};
 use archive::{ArchiveChange, DiskNumber, Result, layout};
@@ -137,6 +138,7 @@ fn read_oldest(
             from: Seq(0),
             time: TimeRange::new(file.start, file.end),
             other_time: None,
+            needed_for: Duration::ZERO,
             bytes: file.bytes,
             acked: false,
             age: DeletionSortKey { own: true, current: false, end: latest },

@@ -96,6 +96,7 @@ impl Site {
             camera,
             time: TimeRange::new(end - STEP, end),
             other_time: None,
+            needed_for: Duration::ZERO,
             bytes: SEGMENT_BYTES,
             acked: self.acked.contains(&(step, index)),
             age: DeletionSortKey { own: true, current: true, end },

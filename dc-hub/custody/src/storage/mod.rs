@@ -13,7 +13,7 @@
 //! | `doubt` | notices that the store has gone back, and withdraws what a replaced one had |
 //! | [`upkeep`] | deletes what has expired, and repairs what is lost |
 //! | `protection` | in a bucket with versions: renews locks, and really removes what is deleted |
-//! | `held_lead_ins` | for those two: the footage before a hold that has its first keyframe |
+//! | `lead_ins` | for those two: the earlier footage with the keyframe that kept footage needs |
 //! | `passes` | how those two remember when they last ran |
 //! | `progress` | what a node reports of all that |
 //!
@@ -23,10 +23,10 @@ pub mod backups;
 pub mod clock;
 mod doubt;
 mod following;
-mod held_lead_ins;
 mod keeping;
 pub mod key_service;
 pub mod keys;
+mod lead_ins;
 mod opening;
 mod passes;
 mod progress;

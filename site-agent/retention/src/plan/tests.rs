@@ -21,6 +21,7 @@ fn segment(camera_index: u8, run: u8, seq: u64, ago_s: u64, bytes: u64, acked: b
         camera: camera(camera_index),
         time: TimeRange::new(end - Duration::from_secs(10), end),
         other_time: None,
+        needed_for: Duration::ZERO,
         bytes,
         acked,
         age: DeletionSortKey { own: true, current: run == 9, end },

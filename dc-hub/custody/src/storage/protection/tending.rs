@@ -10,7 +10,7 @@ use wire::{SiteId, UnixMicros};
 
 use super::agenda::{MissedLocks, Place};
 use super::care::{Care, Need, Needs, Pass, Rules};
-use crate::storage::held_lead_ins::with_lead_ins;
+use crate::storage::lead_ins::with_lead_ins;
 
 const AT_ONCE: usize = 16;
 /// Objects that are put in order together. It bounds the memory of a pass to about 200 MB.

@@ -9,7 +9,7 @@ use decide::{CameraId, SiteId};
 use wire::clock::TrustedTime;
 use wire::{LedgerId, RangeSet, UnixMicros};
 
-use crate::storage::held_lead_ins::with_lead_ins;
+use crate::storage::lead_ins::{lead_in_at, with_lead_ins};
 
 /// Packs that go under one approval.
 pub(super) const PACKS_MAX: usize = 2000;
@@ -80,18 +80,20 @@ pub(super) fn take(
         let mark = state.expiry(site).and_then(|expiry| expiry.marks.of(Some(camera)));
         let excess_bytes = keep.bytes_max.map_or(0, |most| stored[camera].saturating_sub(most));
         let held = holds.iter().filter(|hold| excess_bytes > 0 && hold.is_of(Some(camera)));
+        let too_old_before = now.zip(keep.age_max).map(|(now, age)| now.get() - age);
         let reach = Reach {
-            old_until: now.zip(keep.age_max).map(|(now, age)| now.get() - age).max(mark),
+            old_until: too_old_before.max(mark),
             excess_bytes,
             held_until: held.map(|hold| hold.to).max(),
         };
         let packs = Ledger { camera, ledger, record, dating: datings.of(ledger, record) };
         let mut oldest = packs.oldest(archive, reach, &extended)?;
-        // A plan knows holds only as the log has them, so it isn't shown the packs with their lead-ins.
-        oldest.retain(|pack| {
-            let planned = packs.planned(pack, 0);
-            planned.is_held(&holds) || !planned.is_held(&extended)
-        });
+        // A plan knows nothing of lead-ins, so it isn't shown the packs that have them.
+        oldest.retain(|pack| !packs.is_held_as_lead_in(pack, &holds, &extended));
+        if let Some(too_old_before) = too_old_before.filter(|_| excess_bytes == 0 && !oldest.is_empty()) {
+            let needed = lead_in_at(archive, (site, &ledger.stream), too_old_before)?;
+            oldest.retain(|pack| !needed.contains(UnixMicros(pack.end_us.saturating_sub(1))));
+        }
         survey.add(&packs, oldest);
     }
     survey.spent.truncate(PACKS_MAX);
@@ -122,6 +124,12 @@ impl Ledger<'_> {
             true
         })?;
         Ok(packs)
+    }
+
+    /// Returns whether a pack is kept only by the holds that are `extended` by their lead-ins.
+    fn is_held_as_lead_in(&self, pack: &Pack, holds: &[HoldSpec], extended: &[HoldSpec]) -> bool {
+        let planned = self.planned(pack, 0);
+        planned.is_held(extended) && !planned.is_held(holds)
     }
 
     fn planned(&self, pack: &Pack, bytes: u64) -> StoredPack<PackOfLedger> {
