@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use api::events::{EventDetails, EventId, EventRecord, EventSource};
 use archive::Archive;
-use archive::fixtures::{append, ledger, open_ledger, record, site};
+use archive::fixtures::{append, ledger, open_ledger, record, record_rare_keyframes, site};
 use wire::proto::entry::Kind;
 use wire::{LedgerId, SegmentNumber, UnixMicros};
 
@@ -118,4 +118,21 @@ fn a_camera_whose_events_are_posted_needs_no_detector() {
     let mut tracker = started(&archive, 0, EventRule { is_posted: true, ..EventRule::default() });
     tracker.observe(&ledger(1).stream, Detection::Fails, Now { wall: at(71), ..Now::read() }).unwrap();
     assert_eq!((owed(&archive, &tracker), tracker.owed.without_detector().count()), (vec![], 0));
+}
+
+#[test]
+fn an_event_owes_the_keyframe_of_its_footage_even_if_that_is_entered_later() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    open_ledger(&archive, &ledger(1));
+    let rule = EventRule { before: Duration::ZERO, after: Duration::ZERO, ..EventRule::default() };
+    let mut tracker = started(&archive, 0, rule.clone());
+    tracker.add_record("till-1", &add_event(&archive, "person", 160)).unwrap();
+    record_rare_keyframes(&archive, &ledger(1));
+    for number in 0..6 {
+        let seq = archive.seq_of(&ledger(1), SegmentNumber(number)).unwrap().unwrap();
+        tracker.add_segment(&ledger(1), seq).unwrap();
+    }
+    assert_eq!(owed(&archive, &tracker), [3, 4, 5]);
+    assert_eq!(owed(&archive, &started(&archive, 200, rule)), [3, 4, 5]);
 }
