@@ -127,7 +127,7 @@ pub(crate) fn bytes_of(segments: &[StoredSegment]) -> u64 {
     segments.iter().map(|segment| segment.bytes).sum()
 }
 
-/// Splits segments into packs, the newest pack first. A pack expires as a whole, under one tombstone, which limits its time.
+/// Splits segments into packs, the newest pack first. A pack expires as a whole, so it spans no more time than a tombstone.
 fn split(segments: Vec<StoredSegment>) -> Vec<Vec<StoredSegment>> {
     let mut packs: Vec<Vec<StoredSegment>> = Vec::new();
     for segment in segments.into_iter().rev() {

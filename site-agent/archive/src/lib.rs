@@ -41,8 +41,9 @@ pub use store::{
     EmergencyDeletionFilter, FootageAtNode, Inodes, LedgerRecord, LedgerSender, OpenSegment,
     PreviousRunLeftovers, RecoveredFile, RestoredLedger, Result, SegmentEntry, SegmentReader,
     SpaceReservation, StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX, UNKNOWN_HOST, Usage, VaultArchive,
-    VaultChange, WriteOffError, WrittenOffDisk, WrittenPart, disk_space, disks, find_other_site_in, import,
-    layout, random_origin_id, recover, recover_standby_runs, segment_files, transient, verify,
+    VaultChange, WriteOffError, WrittenOffDisk, WrittenPart, disk_space, disks, find_other_site_in,
+    fits_tombstone, import, layout, random_origin_id, recover, recover_standby_runs, segment_files,
+    transient, verify,
 };
 pub use store::{
     ChainedEntry, NextEntries, PRUNED_BYTES_MAX, PRUNED_ENTRIES_MAX, PrunedContent, PrunedEntries, PrunedSpan,

@@ -1,16 +1,12 @@
 //! Groups the segments that a step deletes by the entries that will record that. Pure.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use archive::TOMBSTONE_SPAN_MAX;
+use archive::fits_tombstone;
 use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, SiteId, TimeRange};
 
 use crate::plan::{self, DeletionRules, Segment};
-
-/// Segments that are no further apart than this count as one recording.
-const HOLE_MAX: Duration = Duration::from_secs(1);
 
 /// The content of one entry about deletions: one ledger, one cause, and a time without holes of about an hour at most.
 pub(crate) struct DeletionGroup {
@@ -24,14 +20,6 @@ pub(crate) struct DeletionGroup {
     pub(crate) count: usize,
 }
 
-impl DeletionGroup {
-    /// A tombstone explains all of its time. Across a hole, it would hide why nothing was recorded there, such as a power cut.
-    fn can_take(&self, time: TimeRange) -> bool {
-        let is_adjacent = time.start <= self.span.end + HOLE_MAX && self.span.start <= time.end + HOLE_MAX;
-        is_adjacent && self.span.hull(time).duration() <= TOMBSTONE_SPAN_MAX
-    }
-}
-
 /// Groups the segments by the tombstone that will record their deletion.
 pub(crate) fn deletion_groups(
     rules: &DeletionRules,
@@ -42,8 +30,10 @@ pub(crate) fn deletion_groups(
     for segment in segments {
         let cause = plan::tombstone_cause(rules, &segment);
         let key = (segment.ledger.clone(), i32::from(cause));
-        let known =
-            last.get(&key).and_then(|at| groups.get_mut(*at)).filter(|group| group.can_take(segment.time));
+        let known = last
+            .get(&key)
+            .and_then(|at| groups.get_mut(*at))
+            .filter(|group| fits_tombstone(group.span, segment.time));
         let seqs = segment.from.0..segment.seq.0 + 1;
         if let Some(group) = known {
             group.seqs.insert(seqs);

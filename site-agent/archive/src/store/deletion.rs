@@ -27,6 +27,15 @@ use super::{Archive, ArchiveError, ArchiveEvent, ArchiveReader, Result, SegmentE
 
 /// The longest time that one entry about deletions covers. Queries rely on this ([`super::query`]).
 pub const TOMBSTONE_SPAN_MAX: std::time::Duration = std::time::Duration::from_secs(3600);
+/// Segments that are no further apart than this count as one recording.
+const HOLE_MAX: Duration = Duration::from_secs(1);
+
+/// Returns whether a tombstone for the time `span` may also name a segment of `time`. A tombstone explains all of its time. Across
+/// a hole, it would hide why there is no footage of that, such as a power cut or a loss.
+pub fn fits_tombstone(span: TimeRange, time: TimeRange) -> bool {
+    let is_adjacent = time.start <= span.end + HOLE_MAX && span.start <= time.end + HOLE_MAX;
+    is_adjacent && span.hull(time).duration() <= TOMBSTONE_SPAN_MAX
+}
 
 /// A segment whose footage is here.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -109,7 +109,7 @@ pub use clock_step::ClockStep;
 pub use confirmations::Datings;
 pub use damage::{DamageCounts, SegmentEntry};
 pub use dating::{Dating, DoubtedFootage, TrueTime};
-pub use deletion::{StoredSegment, TOMBSTONE_SPAN_MAX};
+pub use deletion::{StoredSegment, TOMBSTONE_SPAN_MAX, fits_tombstone};
 pub use disk_number::DiskNumber;
 pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};

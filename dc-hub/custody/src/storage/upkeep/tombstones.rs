@@ -1,10 +1,10 @@
 //! The entries by which timelines know that footage has expired. They are written to this vault's own ledgers.
 
 use archive::TombstoneDestination;
-use archive::{ArchiveChange, LedgerUpdate, StoredSegment, TOMBSTONE_SPAN_MAX, VaultArchive};
+use archive::{ArchiveChange, LedgerUpdate, StoredSegment, TOMBSTONE_SPAN_MAX, VaultArchive, fits_tombstone};
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
-use wire::{LedgerId, OriginId, RangeSet, Seq, SiteId, TimeRange, UnixMicros};
+use wire::{LedgerId, OriginId, RangeSet, Seq, SiteId, TimeRange};
 
 /// Of one ledger in one index object. The next upload has the rest.
 const ENTRY_BYTES_MAX: usize = 1 << 20;
@@ -37,8 +37,7 @@ pub(super) struct Expired<'a> {
 #[derive(Debug, PartialEq, Eq)]
 struct Group {
     seqs: RangeSet,
-    start: UnixMicros,
-    end: UnixMicros,
+    time: TimeRange,
 }
 
 impl Expired<'_> {
@@ -46,8 +45,15 @@ impl Expired<'_> {
     pub(super) fn explain(&self, archive: &VaultArchive, vault: OriginId) -> archive::Result<()> {
         let segments = archive.stored_segments(self.ledger, self.seqs, usize::MAX)?;
         let (at, mut changes) = (wire::clock::wall(), Vec::new());
+        let mut searched = None::<TimeRange>;
+        let mut explained = RangeSet::new();
         for group in groups(&segments) {
-            if self.is_explained(archive, &group)? {
+            // A thin line leaves many short groups, so one search serves all of an hour.
+            if searched.is_none_or(|searched| searched.hull(group.time) != searched) {
+                let hour = TimeRange::new(group.time.start, group.time.start + TOMBSTONE_SPAN_MAX);
+                explained = self.explained(archive, *searched.insert(hour.hull(group.time)))?;
+            }
+            if group.seqs.difference(&explained).is_empty() {
                 continue;
             }
             let ledger =
@@ -56,26 +62,27 @@ impl Expired<'_> {
                 ledger: Some(self.ledger.to_proto()),
                 seqs: group.seqs.to_proto(),
                 cause: GapCause::Expired.into(),
-                start_us: group.start.clamp_to_plausible().0,
-                end_us: group.end.clamp_to_plausible().0,
+                start_us: group.time.start.clamp_to_plausible().0,
+                end_us: group.time.end.clamp_to_plausible().0,
             });
             changes.push(ArchiveChange::Append { ledger, at, kind, file: None });
         }
         archive.submit_all_blocking(changes).into_iter().try_for_each(|done| done.map(drop))
     }
 
-    fn is_explained(&self, archive: &VaultArchive, group: &Group) -> archive::Result<bool> {
-        let mut left = group.seqs.clone();
-        for found in archive.query(self.site, &self.ledger.stream, TimeRange::new(group.start, group.end))? {
+    /// Returns the entries that the hub's tombstones of a time call expired.
+    fn explained(&self, archive: &VaultArchive, time: TimeRange) -> archive::Result<RangeSet> {
+        let mut explained = RangeSet::new();
+        for found in archive.query(self.site, &self.ledger.stream, time)? {
             if let Some(Kind::Tombstone(gone)) = found.entry.kind()
                 && !found.by_site
                 && gone.cause() == GapCause::Expired
                 && LedgerId::from_proto(gone.ledger.as_ref()).is_ok_and(|of| of == *self.ledger)
             {
-                left = left.difference(&RangeSet::from_proto(&gone.seqs));
+                explained = explained.union(&RangeSet::from_proto(&gone.seqs));
             }
         }
-        Ok(left.is_empty())
+        Ok(explained)
     }
 }
 
@@ -83,15 +90,12 @@ fn groups(segments: &[StoredSegment]) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     for segment in segments {
         let seqs = segment.from.0..segment.seq.0 + 1;
-        let fits = |last: &&mut Group| {
-            last.end.max(segment.end).since(last.start.min(segment.start)) <= TOMBSTONE_SPAN_MAX
-        };
-        match groups.last_mut().filter(fits) {
+        match groups.last_mut().filter(|last| fits_tombstone(last.time, segment.time())) {
             Some(last) => {
                 last.seqs.insert(seqs);
-                (last.start, last.end) = (last.start.min(segment.start), last.end.max(segment.end));
+                last.time = last.time.hull(segment.time());
             }
-            None => groups.push(Group { seqs: seqs.into(), start: segment.start, end: segment.end }),
+            None => groups.push(Group { seqs: seqs.into(), time: segment.time() }),
         }
     }
     groups
@@ -118,12 +122,12 @@ pub(super) fn unstored(
 
 #[cfg(test)]
 mod tests {
-    use wire::SegmentNumber;
+    use wire::{SegmentNumber, UnixMicros};
 
     use super::*;
 
     #[test]
-    fn a_tombstone_covers_an_hour_at_most() {
+    fn a_tombstone_covers_an_hour_at_most_and_no_segment_that_the_store_lacked() {
         let minute = |at: u64| UnixMicros(i64::try_from(at).unwrap() * 60_000_000);
         let segment = |n: u64| StoredSegment {
             seq: Seq(2 * n + 1),
@@ -135,9 +139,9 @@ mod tests {
         };
         let group = |seqs: std::ops::Range<u64>, start, end| Group {
             seqs: seqs.into(),
-            start: minute(start),
-            end: minute(end),
+            time: TimeRange::new(minute(start), minute(end)),
         };
         assert_eq!(groups(&[0, 1, 2, 3].map(segment)), [group(0..6, 0, 60), group(6..8, 60, 80)]);
+        assert_eq!(groups(&[0, 2].map(segment)), [group(0..2, 0, 20), group(4..6, 40, 60)]);
     }
 }
