@@ -32,6 +32,17 @@ pub struct Oldest {
     pub entries_since: BTreeMap<SiteId, UnixMicros>,
 }
 
+impl Oldest {
+    /// Returns `None` if the archive had neither footage nor entries of the site. If it had only entries, its footage is later
+    /// than its answer.
+    fn stretch(&self, site: &SiteId) -> Option<Stretch> {
+        let footage = self.since.get(site).copied();
+        let first = footage.into_iter().chain(self.entries_since.get(site).copied()).min()?;
+        let footage_since = footage.unwrap_or(self.at);
+        Some(Stretch { entries_since: first.min(footage_since), footage_since })
+    }
+}
+
 /// The first segment with footage of each ledger, so that an index is read only where that has changed.
 #[derive(Default)]
 pub(super) struct FirstSegments(BTreeMap<LedgerId, FirstSegment>);
@@ -116,16 +127,10 @@ impl Keepers {
         self.log.state().full_voters().filter(|node| *node != self.me).collect()
     }
 
-    /// Returns how far back the other nodes had a site when they last answered, by their names. A node that had no footage of it
-    /// is left out, since it may have received any since.
+    /// Returns how far back the other nodes had a site when they last answered, by their names. A node that had nothing of it is
+    /// left out, since it may have received anything since.
     pub fn stretches(&self, site: &SiteId) -> BTreeMap<String, Stretch> {
-        let stretch = |node| {
-            let oldest = self.oldest.last(node)?;
-            let footage_since = *oldest.since.get(site)?;
-            let entries_since =
-                oldest.entries_since.get(site).map_or(footage_since, |since| footage_since.min(*since));
-            Some((self.relay.name_of(node)?, Stretch { entries_since, footage_since }))
-        };
+        let stretch = |node| Some((self.relay.name_of(node)?, self.oldest.last(node)?.stretch(site)?));
         self.other_full_voters().into_iter().filter_map(stretch).collect()
     }
 
@@ -146,5 +151,24 @@ impl Keepers {
                 .for_each(|(site, time)| note_earlier(&mut all.entries_since, site, *time));
         }
         all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_with_only_entries_of_a_site_hides_no_time_before_them() {
+        let site = SiteId::new("shop-1").unwrap();
+        let stretch = |oldest: &Oldest| {
+            oldest.stretch(&site).map(|stretch| (stretch.entries_since.0, stretch.footage_since.0))
+        };
+        let mut oldest = Oldest { at: UnixMicros(100), ..Oldest::default() };
+        assert_eq!(stretch(&oldest), None);
+        oldest.entries_since.insert(site.clone(), UnixMicros(10));
+        assert_eq!(stretch(&oldest), Some((10, 100)));
+        oldest.since.insert(site.clone(), UnixMicros(90));
+        assert_eq!(stretch(&oldest), Some((10, 90)));
     }
 }
