@@ -29,12 +29,12 @@ use wire::proto::ByeReason;
 use wire::transport::{Identity, QuicThreads};
 
 use crate::access_codes::AccessCodes;
+use crate::api_sources::AgentApiSources;
 use crate::cameras::{self, CameraService, CameraStore};
 use crate::cards::{self, CardSources};
 use crate::clock_confirmation::Confirmer;
 use crate::colocated::{HostedSites, Recorders};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
-use crate::daemon::{self, AgentApiSources};
 use crate::encryption::Encryption;
 use crate::gateway::GatewayService;
 use crate::heartbeats::{HeartbeatBuilder, HeartbeatSender};
@@ -45,7 +45,7 @@ use crate::reload::Reloader;
 use crate::support::{RestartRequested, Runs, SupportDesk};
 use crate::updates::Updates;
 use crate::uplink::Uplink;
-use crate::{signing, startup, storage, trial};
+use crate::{daemon, signing, startup, storage, trial};
 
 /// There is one connection with one task, so more threads would have nothing to do.
 const QUIC_THREADS: usize = 1;

@@ -15,7 +15,8 @@
 //! | [`updates`] | downloads packages from the hub, and hands them to the installer |
 //! | [`support`] | sends its log to a support desk, and restarts on request |
 //! | [`join`] | makes this machine a site of a hub |
-//! | [`daemon`] | status page, metrics, and shutdown |
+//! | [`api_sources`] | the HTTP and RTSP servers, the status and the metrics |
+//! | [`daemon`] | the steps of recording and shutting down |
 //! | [`reload`] | reloads the configuration while the agent runs |
 //! | [`encryption`] | decides whether new footage is encrypted, and asks the hub for keys |
 //! | [`footage_checks`] | compares the footage with its retention and its hours |
@@ -26,6 +27,7 @@
 pub mod access_codes;
 mod address_cache;
 pub mod agent;
+pub mod api_sources;
 mod around_events;
 pub mod cameras;
 mod cards;
