@@ -390,7 +390,7 @@ impl RetentionWorker {
         self.making_room = plan.making_room;
         self.freeing_inodes = plan.freeing_inodes;
         let has_all_disks = self.archive.disks().all().iter().all(|disk| free.contains_key(&disk.number()));
-        let is_all_surveyed = has_all_disks && in_force.is_empty() && !self.archive.is_index_lost();
+        let is_all_surveyed = has_all_disks && !self.archive.is_index_lost();
         self.status.record_step(status::StepFindings {
             free_bytes: free.values().sum(),
             ballast_bytes: self

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use archive::{Dating, DiskNumber, LedgerRecord, Result, StoredSegment};
 use wire::session::site::OwedEntries;
-use wire::{LedgerId, OriginKind, RangeSet, SiteId, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, SiteId, TimeRange, UnixMicros};
 
 use super::context::{ACKED, SurveyContext, UNACKED, Window};
 use super::plan::{CameraKey, DeletionSortKey, Hold, Segment};
@@ -58,6 +58,8 @@ struct LedgerSurvey {
 struct Skipped {
     /// The entries under a hold.
     kept: RangeSet,
+    /// When the oldest of those begins.
+    kept_since: Option<UnixMicros>,
     /// For each disk, the entries whose files are on another disk.
     elsewhere: BTreeMap<DiskNumber, RangeSet>,
 }
@@ -131,15 +133,14 @@ impl Survey {
         Ok((segments, on_disk))
     }
 
-    /// Returns the start of the oldest footage that was found, by the earlier of its times. Footage under holds isn't surveyed.
+    /// Returns the start of the oldest footage that was found, held or not, by the earlier of its times.
     pub(crate) fn oldest(&self) -> Option<UnixMicros> {
         let windows = self.disks.iter().flat_map(|disk| {
             [ACKED, UNACKED].into_iter().flat_map(move |ack_index| self.windows(*disk, ack_index))
         });
-        let begins = |segment: &Segment| {
-            segment.other_time.map_or(segment.time, |other| other.hull(segment.time)).start
-        };
-        windows.flat_map(|window| &window.segments).map(begins).min()
+        let segments = windows.flat_map(|window| &window.segments);
+        let held = self.ledgers.values().filter_map(|seen| seen.skipped.kept_since);
+        segments.map(|segment| earlier_start(segment.time, segment.other_time)).chain(held).min()
     }
 
     /// Returns the oldest segments of each disk, and whatever is due by the limits of its camera, which may be shorter than the
@@ -269,6 +270,10 @@ fn read_oldest(
     Ok(LedgerSurvey { on_disk, acked, withheld, is_stale: false, standby, dating, windows, skipped })
 }
 
+fn earlier_start(time: TimeRange, other_time: Option<TimeRange>) -> UnixMicros {
+    other_time.map_or(time, |other| other.hull(time)).start
+}
+
 /// Reads the oldest segments among `seqs` that are on `disk` and under no hold, and adds those that it passes over to `skipped`.
 fn window(
     context: &SurveyContext<'_>,
@@ -279,6 +284,7 @@ fn window(
 ) -> Result<Window> {
     let camera = CameraKey::of(site, ledger);
     let mut found_kept = RangeSet::new();
+    let mut kept_since = skipped.kept_since;
     let mut found_elsewhere = RangeSet::new();
     let elsewhere = skipped.elsewhere.entry(disk).or_default();
     let has_several_disks = context.disks.len() > 1;
@@ -292,12 +298,15 @@ fn window(
         let keeps = context.rules.keeps_either(context.now, &camera, on_disk.time(), other_time(on_disk));
         if keeps {
             found_kept.insert_one(on_disk.seq.0);
+            let start = earlier_start(on_disk.time(), other_time(on_disk));
+            kept_since = Some(kept_since.map_or(start, |since| since.min(start)));
         }
         Ok(!keeps)
     };
     let left = seqs.difference(&skipped.kept).difference(elsewhere);
     let found = context.archive.stored_segments_with(ledger, &left, WINDOW, wanted)?;
     skipped.kept = skipped.kept.union(&found_kept);
+    skipped.kept_since = kept_since;
     *elsewhere = elsewhere.union(&found_elsewhere);
     // Footage that a card or a partner has added during this run counts as current. Otherwise a full disk would lose the
     // newest of that footage before the current run's oldest.

@@ -85,6 +85,22 @@ fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
 }
 
 #[test]
+fn the_oldest_footage_is_known_also_if_it_is_held() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = recorded(dir.path(), RUN, 6);
+    let rules = DeletionRules { holds: vec![hold(11, 12)], ..for_room(1_000_000, 1) };
+    let mut worker = new_worker(&archive, rules);
+    let mut oldest_s = |free: u64| {
+        worker.step(&now(100), &[(0, free)].into()).unwrap();
+        worker.step(&now(100), &[(0, 2_000_000)].into()).unwrap();
+        worker.status.snapshot().oldest_us.map(|oldest| oldest.0 / 1_000_000)
+    };
+    assert_eq!(oldest_s(2_000_000), Some(0));
+    assert_eq!(oldest_s(0), Some(10));
+    assert_eq!(files(dir.path()), 1);
+}
+
+#[test]
 fn acked_footage_is_deleted_first_and_the_timeline_shows_the_cause() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 6);
