@@ -120,6 +120,9 @@ fn a_partner_that_fills_a_hole_is_kept_and_the_proof_holds() {
     for (parts, entry) in segments(&partner, 200..215, (1000, 100), |frame| (frame - 175) * 1000) {
         commit(&machine.archive, &partner, &parts, entry);
     }
-    let (frames, _) = exported(&machine.archive, &ledger(1).stream, seconds(10..105));
+    let (frames, report) = exported(&machine.archive, &ledger(1).stream, seconds(10..105));
+    let left_out = report.gaps.iter().filter(|gap| gap.state == "undecodable" || gap.state == "tail");
+    assert_eq!(left_out.map(|gap| gap.to_us).max(), Some(at(100_000).0), "{:?}", report.gaps);
+    assert!(machine.frames(45..100).ends_with(&Vec::from_iter(38..100)), "by itself");
     assert!((0..30).chain(205..213).chain(100..105).all(|frame| frames.contains(&frame)), "{frames:?}");
 }

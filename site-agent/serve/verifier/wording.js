@@ -13,6 +13,7 @@ const GAP_STATES = new Map([
   ["at_site", "recorded, but only at the site"],
   ["elsewhere", "on a hub node that was down"],
   ["not_chosen", "only from a recorder that wasn't chosen"],
+  ["undecodable", "recorded, but cut off from its keyframe"],
   ["tail", INCOMPLETE],
   ["arriving", INCOMPLETE],
   ["pending", INCOMPLETE],

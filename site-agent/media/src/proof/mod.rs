@@ -225,6 +225,7 @@ impl DeclaredGap {
     pub fn why_not_exported(&self) -> Option<&'static str> {
         match self.state.as_str() {
             "not_chosen" => Some("only from a recorder that wasn't chosen"),
+            "undecodable" => Some("recorded, but cut off from its keyframe"),
             TAIL | "arriving" | "pending" => Some("not complete yet at the time of the export"),
             _ => None,
         }

@@ -75,7 +75,7 @@ pub struct ExportGap {
     pub start: UnixMicros,
     /// Exclusive.
     pub end: UnixMicros,
-    /// The state in the timeline, or `damaged`, `stopped`, `not_chosen` or [`WITHHELD`].
+    /// The state in the timeline, or `damaged`, `stopped`, `undecodable`, `not_chosen` or [`WITHHELD`].
     pub state: &'static str,
     /// Why there is no footage.
     pub cause: Option<GapCause>,

@@ -44,6 +44,7 @@ impl Omission {
             ("elsewhere", _) => Self::Elsewhere,
             ("withheld", _) => Self::Withheld,
             ("stopped", _) => Self::Stopped,
+            ("undecodable", _) => Self::NoFile,
             _ => Self::Unreported,
         })
     }

@@ -78,6 +78,10 @@ impl ExportPlan {
                 self.leave_out(&Span { end, ..span.clone() }, what.state().name(), cause, &detail);
             }
             _ if keyframe.is_none() => self.leave_out(span, TAIL, None, "there is no keyframe to start with"),
+            _ if span.start < end => {
+                let detail = "it needs an earlier keyframe, which can't be put into this file";
+                self.leave_out(&Span { end, ..span.clone() }, "undecodable", None, detail);
+            }
             _ => {}
         }
     }
