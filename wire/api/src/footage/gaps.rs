@@ -35,7 +35,7 @@ pub struct Gaps {
     pub incidents: Vec<Incident>,
     /// Streams that weren't configured to be recorded in the whole range.
     pub not_scheduled: Vec<Unscheduled>,
-    /// Sites that weren't searched, and why: they are revoked. Time on a hub node that is down is listed under `unknown`.
+    /// Sites that weren't searched, and why: the store's index isn't read yet. Time on a hub node that is down is listed under `unknown`.
     #[schema(value_type = BTreeMap<String, String>)]
     pub not_kept_here: BTreeMap<SiteId, String>,
     pub missing_s: f64,
