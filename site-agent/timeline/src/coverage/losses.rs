@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use archive::StoredEntry;
 use wire::{OriginId, OriginKind, TimeRange, UnixMicros};
 
-use super::{GapCause, SpanKind, StreamHistory};
+use super::{GapCause, SpanKind, StreamHistory, Viewpoint};
 
 /// The footage of one site that the hub knows to be lost, or can't count on.
 #[derive(Clone, Debug, Default)]
@@ -100,11 +100,13 @@ pub(super) fn with_losses(found: Finding, known: &StreamHistory, at: UnixMicros)
     }
     let is_out_of_service = !found.has_entry && losses.removed.is_some_and(|removed| at >= removed);
     match found.what {
-        // One copy was lost, but the hub's has lasted for as long as it was to.
+        // One copy was lost, but the hub's has lasted for as long as it was to. A site speaks of its own, which may be on a missing disk.
         SpanKind::Gap {
             cause: GapCause::Corrupt | GapCause::DiskLost | GapCause::LostBeforeReplication,
             ..
-        } if found.has_expired_at_hub => gap(GapCause::Expired, "recorded, but deleted"),
+        } if found.has_expired_at_hub && known.viewpoint != Viewpoint::Recorder => {
+            gap(GapCause::Expired, "recorded, but deleted")
+        }
         SpanKind::Gap { .. } | SpanKind::Pending { .. } if is_out_of_service => {
             gap(GapCause::NotScheduled, "the site was out of service")
         }
@@ -121,9 +123,7 @@ mod tests {
     use archive::fixtures::ledger;
     use wire::{ReplicationMode, SegmentNumber, Seq};
 
-    use super::super::{
-        GapEntry, RecordedSegment, RecorderRun, Span, Tombstone, Viewpoint, cause_name, coverage_spans,
-    };
+    use super::super::{GapEntry, RecordedSegment, RecorderRun, Span, Tombstone, cause_name, coverage_spans};
     use super::*;
 
     fn recording(run: u8, start: i64, present: bool) -> RecordedSegment {
@@ -282,5 +282,24 @@ mod tests {
             names(&known),
             named([(0, "disk_lost"), (10, "expired"), (20, "expired"), (30, "not_scheduled")])
         );
+    }
+
+    #[test]
+    fn footage_on_a_missing_disk_of_the_site_has_not_expired_with_the_hubs_copy() {
+        let expired = Tombstone {
+            ledger: ledger(1),
+            seqs: (0..1).into(),
+            start: UnixMicros(0),
+            end: UnixMicros(10),
+            cause: GapCause::Expired,
+            by_hub: true,
+        };
+        let known = StreamHistory {
+            recordings: vec![RecordedSegment { away: true, acked: true, ..recording(1, 0, false) }],
+            gone: vec![expired],
+            viewpoint: Viewpoint::Recorder,
+            ..at_hub()
+        };
+        assert_eq!(names(&known)[0], (0, "disk_lost".to_owned()));
     }
 }
