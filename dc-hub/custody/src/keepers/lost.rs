@@ -81,6 +81,11 @@ pub(super) fn times_without_entries(archive: &VaultArchive) -> BTreeMap<SiteId, 
     times
 }
 
+/// Whether no node has some of a ledger's footage, although no entry says that it is gone.
+fn is_awaited(record: &LedgerRecord) -> bool {
+    !record.missing().difference(&record.elsewhere()).is_empty()
+}
+
 /// The latest ended runs of a holder of which the hub lacks footage, and that aren't among those that it still has.
 fn lost_runs(
     archive: &VaultArchive,
@@ -89,8 +94,7 @@ fn lost_runs(
     kept: &BTreeSet<OriginId>,
 ) -> BTreeSet<OriginId> {
     let mut runs = archive.map_site_ledgers(site, |ledger, record| {
-        let is_awaited = || !record.missing().difference(&record.elsewhere()).is_empty();
-        (holder.has_recorded(ledger, record) && !kept.contains(&ledger.origin) && is_awaited())
+        (holder.has_recorded(ledger, record) && !kept.contains(&ledger.origin) && is_awaited(record))
             .then(|| (record.opened(), ledger.origin))
     });
     runs.sort_unstable();
@@ -170,9 +174,19 @@ impl Keepers {
         let archive = self.vault.archive();
         // Only the site sends again what a node had.
         let removed = state.nodes().iter().filter(|(_, node)| node.removed && holder == Holder::Site);
+        // Once both sides count a short ledger as settled, it isn't offered again. So a cut stays while footage of its run is lacking.
+        let mut cuts = state.site(site).map(|site| site.losses.cut_runs.clone()).unwrap_or_default();
+        if let Some(earlier) = self.disk_reports.lock().get(&(site.clone(), holder)) {
+            cuts.extend(&earlier.cut_runs);
+        }
+        let awaited = BTreeSet::from_iter(archive.map_site_ledgers(site, |ledger, record| {
+            (cuts.contains_key(&ledger.origin) && is_awaited(record)).then_some(ledger.origin)
+        }));
+        cuts.retain(|run, _| awaited.contains(run));
+        cuts.extend(cut_runs(archive, holder, short));
         let report = DiskReport {
             lost_runs: lost_runs(archive, site, holder, &disk.runs),
-            cut_runs: cut_runs(archive, holder, short),
+            cut_runs: cuts,
             complete_since: disk.complete_since,
             removed_nodes: removed.map(|(id, _)| *id).collect(),
             forgotten: None,
