@@ -37,14 +37,10 @@ pub(crate) fn read(
         BTreeMap::from_iter(archive.map_stream_ledgers((site, stream), |ledger, record| {
             Some((ledger.origin, LedgerState::of(record)))
         }));
-    let extents = match records.values().all(|record| record.has_extents) {
-        true => archive.extents((site, stream), range)?,
-        false => archive.entries_as_extents((site, stream), range)?,
-    };
     let mut footage: BTreeMap<OriginId, Vec<_>> = BTreeMap::new();
     let mut other_devices = Vec::new();
-    for (origin, extent) in extents {
-        let Some(record) = records.get(&origin) else { continue };
+    let mut add = |origin: OriginId, extent: Extent| {
+        let Some(record) = records.get(&origin) else { return };
         match extent.kind {
             Some(ExtentKind::Segments(number)) if !extent.pruned => {
                 let other = extent.other_device.as_deref();
@@ -54,6 +50,14 @@ pub(crate) fn read(
             }
             _ => add_extent(history, LedgerId { origin, stream: stream.clone() }, record, extent),
         }
+    };
+    if records.values().all(|record| record.has_extents) {
+        archive.visit_extents((site, stream), range, &mut add)?;
+    } else {
+        archive
+            .entries_as_extents((site, stream), range)?
+            .into_iter()
+            .for_each(|(origin, extent)| add(origin, extent));
     }
     join_expired(history);
     let mut unreadable = Vec::new();
@@ -144,7 +148,15 @@ fn add_extent(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerStat
             writer.add_gap(history, GapEntry { start, end, cause: gap.cause(), detail: gap.detail, by_site });
         }
         Some(ExtentKind::Deletion(deleted)) => {
-            let Ok(ledger) = LedgerId::from_proto(deleted.ledger.as_ref()) else { return };
+            // Nearly every deletion is of this stream, whose name needn't be parsed again.
+            let of_stream = deleted.ledger.as_ref().filter(|named| named.stream == ledger.stream.as_str());
+            let named = match of_stream {
+                Some(named) => {
+                    OriginId::from_bytes(&named.origin).map(|origin| LedgerId { origin, ..ledger })
+                }
+                None => LedgerId::from_proto(deleted.ledger.as_ref()),
+            };
+            let Ok(ledger) = named else { return };
             let seqs = RangeSet::from_proto(&deleted.seqs);
             let cause = deleted.cause();
             writer.add_tombstone(history, Tombstone { ledger, seqs, start, end, cause, by_hub: !by_site });

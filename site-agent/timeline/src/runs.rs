@@ -179,7 +179,7 @@ impl<'a> SiteRunIndex<'a> {
         let last = last.max(ledger.opened);
         // All streams of a run are stopped at the same time, so a stream that reports this also speaks for the
         // streams that couldn't.
-        let run_stopped = match ledger.ended && ledger.by_site {
+        let run_stopped = match ledger.ended && ledger.by_site && ending.stopped_us.is_none() {
             true => self.stopped_at(ledger.id.origin)?.filter(|at| *at + STOPPING >= last),
             false => None,
         };

@@ -65,6 +65,17 @@ pub(crate) struct Piece {
     pub(crate) numbers_end: u64,
 }
 
+/// The fields of a [`Piece`] that tell how its entries end. A report on a year reads them of every run.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct PieceEnding {
+    #[prost(uint64, tag = "1")]
+    pub(crate) first: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) next: u64,
+    #[prost(message, required, tag = "5")]
+    pub(crate) ending: LedgerEnding,
+}
+
 impl Piece {
     fn of(seq: Seq, head: ChainHead, entry: &Entry) -> Self {
         let (segments, bytes) = entry.segment().map_or((0, 0), |segment| (1, segment.bytes));

@@ -119,6 +119,16 @@ impl ArchiveReader {
         self.inner.index.extents(stream, range)
     }
 
+    /// Calls `visit` with each of [`Self::extents`], without collecting them.
+    pub fn visit_extents(
+        &self,
+        stream: (&SiteId, &StreamId),
+        range: TimeRange,
+        visit: &mut dyn FnMut(OriginId, Extent),
+    ) -> Result<()> {
+        self.inner.index.visit_extents(stream, range, visit)
+    }
+
     /// Returns one extent for each remaining entry, and the extents of pruned entries. Unlike [`Self::extents`], it is slow but works
     /// for any ledger.
     pub fn entries_as_extents(

@@ -29,13 +29,24 @@ impl Index {
     /// The extents of a stream that overlap with `from..to`.
     pub(crate) fn extents(
         &self,
-        (site, stream): (&SiteId, &StreamId),
+        stream: (&SiteId, &StreamId),
         range: TimeRange,
     ) -> Result<Vec<(OriginId, Extent)>> {
+        let mut found = Vec::new();
+        self.visit_extents(stream, range, &mut |origin, extent| found.push((origin, extent)))?;
+        Ok(found)
+    }
+
+    /// Calls `visit` with each of them.
+    pub(crate) fn visit_extents(
+        &self,
+        (site, stream): (&SiteId, &StreamId),
+        range: TimeRange,
+        visit: &mut dyn FnMut(OriginId, Extent),
+    ) -> Result<()> {
         let mut options = ReadOptions::default();
         options.set_iterate_upper_bound(time_key(site, stream, u8::MAX, range.end));
         let mut rows = self.db.raw_iterator_cf_opt(self.family("meta"), options);
-        let mut found = Vec::new();
         for (magnitude, earliest) in long_entries::earliest_starts(range.start).skip(magnitude_min().into()) {
             let end = time_key(site, stream, magnitude, range.end);
             rows.seek(time_key(site, stream, magnitude, earliest));
@@ -45,13 +56,13 @@ impl Index {
                 let damaged = || ArchiveError::Damaged("an extent".into(), format!("key {key:02x?}"));
                 let (origin, extent) = origin.zip(Extent::decode(value).ok()).ok_or_else(damaged)?;
                 if extent.end() > range.start || extent.start() >= range.start {
-                    found.push((origin, extent));
+                    visit(origin, extent);
                 }
                 rows.next();
             }
             rows.status().map_err(|source| self.error(source))?;
         }
-        Ok(found)
+        Ok(())
     }
 }
 

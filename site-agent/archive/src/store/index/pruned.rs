@@ -6,7 +6,7 @@ use wire::{LedgerId, Seq, SiteId, TimeRange};
 
 use super::keys::{entry_key, ledger_key, number_key};
 use super::{Batch, Index, time_key};
-use crate::store::pruned_piece::{Piece, PrunableEntry};
+use crate::store::pruned_piece::{Piece, PieceEnding, PrunableEntry};
 use crate::store::records::LedgerRecord;
 use crate::store::{ArchiveError, Result, read_counts};
 
@@ -16,6 +16,18 @@ const PIECE: &[u8] = b"pruned/";
 impl Index {
     /// The piece that stands for this entry, if it was pruned.
     pub(crate) fn piece(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<Piece>> {
+        Ok(self.piece_from::<Piece>(ledger, seq)?.filter(|piece| piece.seqs().contains(&seq.0)))
+    }
+
+    /// Like [`Self::piece`], without decoding the extents.
+    pub(crate) fn piece_ending(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<PieceEnding>> {
+        Ok(self
+            .piece_from::<PieceEnding>(ledger, seq)?
+            .filter(|piece| (piece.first..piece.next).contains(&seq.0)))
+    }
+
+    /// The first piece that ends after this entry.
+    fn piece_from<P: Message + Default>(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<P>> {
         let mut options = ReadOptions::default();
         options.set_iterate_upper_bound(piece_key(ledger, u64::MAX));
         let mut rows = self.db.raw_iterator_cf_opt(self.family("meta"), options);
@@ -25,8 +37,7 @@ impl Index {
         let damaged = |error: prost::DecodeError| {
             ArchiveError::Damaged(format!("{ledger} pruned entry {seq}"), error.to_string())
         };
-        let piece = rows.value().map(Piece::decode).transpose().map_err(damaged)?;
-        Ok(piece.filter(|piece| piece.seqs().contains(&seq.0)))
+        rows.value().map(P::decode).transpose().map_err(damaged)
     }
 
     /// As last committed. The copy in memory follows a moment later.

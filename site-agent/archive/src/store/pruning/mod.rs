@@ -74,7 +74,7 @@ impl ArchiveReader {
         if let Some(entry) = self.entry(ledger, seq)? {
             return Ok(Some((seq, LedgerEnding::of(&entry))));
         }
-        Ok(self.inner.index.piece(ledger, seq)?.map(|piece| (Seq(piece.first), piece.ending)))
+        Ok(self.inner.index.piece_ending(ledger, seq)?.map(|piece| (Seq(piece.first), piece.ending)))
     }
 
     /// Calls `visit` with each entry in `seqs` and the head after it, until it returns `false`.
