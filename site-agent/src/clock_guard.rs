@@ -18,7 +18,7 @@ pub(crate) fn start(archive: &Path, hub: Option<Arc<HubClock>>, workers: &Worker
 }
 
 fn open(archive: &Path) -> ClockWatch {
-    ClockWatch::open(archive, None, &ClockReading::corrected())
+    ClockWatch::open(archive, None, None, &ClockReading::corrected())
 }
 
 async fn keep_looking(mut watch: ClockWatch, hub: Option<Arc<HubClock>>, worker: &Worker) {

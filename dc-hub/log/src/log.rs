@@ -228,7 +228,8 @@ impl ControlLog {
         let _ = self.0.raft.shutdown().await; // it may have ended already
     }
 
-    pub(crate) fn dir(&self) -> &Path {
+    /// Its folder, in which a node also keeps what has to outlive its vault.
+    pub fn dir(&self) -> &Path {
         &self.0.options.dir
     }
 

@@ -40,7 +40,7 @@ struct Heard {
 impl Judge {
     pub(super) fn new(clock: &NodeClock, log: &ControlLog, relay: &Relay, configured: usize) -> Self {
         let last_known = log.state().at().map(|last| last.time);
-        let watch = ClockWatch::open(&clock.0.dir, last_known, &ClockReading::of_machine());
+        let watch = ClockWatch::open(&clock.0.dir, Some(log.dir()), last_known, &ClockReading::of_machine());
         Self {
             clock: clock.clone(),
             log: log.clone(),

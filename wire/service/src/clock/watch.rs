@@ -35,7 +35,8 @@ pub fn note_last_known_time(dir: &Path, time: UnixMicros) -> io::Result<()> {
 
 pub struct ClockWatch {
     guard: ClockGuard,
-    file: StateFile<KnownClock>,
+    /// The archive's first.
+    files: Vec<StateFile<KnownClock>>,
     confirmation: PathBuf,
     saved: Option<KnownClock>,
     /// Whether the first reading could be compared with anything.
@@ -44,13 +45,21 @@ pub struct ClockWatch {
 }
 
 impl ClockWatch {
-    /// `last_known` counts if the disk knows no time.
-    pub fn open(dir: &Path, last_known: Option<UnixMicros>, now: &ClockReading) -> Self {
-        let file = StateFile::new(dir.join(KNOWN));
-        let known = file.load_or_set_aside("a clock jump since the last run can't be detected");
+    /// The folder `spare` gets a copy of what is known, so that a doubt outlives the disk of `dir`. `last_known` counts if neither
+    /// knows a time.
+    pub fn open(
+        dir: &Path,
+        spare: Option<&Path>,
+        last_known: Option<UnixMicros>,
+        now: &ClockReading,
+    ) -> Self {
+        let files = Vec::from_iter([dir].into_iter().chain(spare).map(|dir| StateFile::new(dir.join(KNOWN))));
+        let known = files
+            .iter()
+            .find_map(|file| file.load_or_set_aside("a clock jump since the last run may go unnoticed"));
         let known = known.or(last_known.map(KnownClock::of_another_boot));
         let (has_past, guard) = (known.is_some(), ClockGuard::new(known, now));
-        Self { guard, file, confirmation: dir.join(CONFIRMED), saved: None, has_past, doubt: None }
+        Self { guard, files, confirmation: dir.join(CONFIRMED), saved: None, has_past, doubt: None }
     }
 
     pub fn guard(&self) -> &ClockGuard {
@@ -98,11 +107,13 @@ impl ClockWatch {
         }
         self.saved = Some(known.clone());
         // Without it, the next start is more careful than necessary.
-        if let Err(error) = self.file.save(known) {
-            tracing::warn!(
-                file = %self.file.path().display(), %error,
-                "can't save the current time, which is used to detect clock jumps after a restart"
-            );
+        for file in &self.files {
+            if let Err(error) = file.save(known) {
+                tracing::warn!(
+                    file = %file.path().display(), %error,
+                    "can't save the current time, which is used to detect clock jumps after a restart"
+                );
+            }
         }
     }
 }
@@ -120,7 +131,7 @@ mod tests {
 
     fn start(dir: &Path, last_known: Option<i64>, days: i64) -> Result<TrustedTime, ClockDoubt> {
         let last_known = last_known.map(|days| reading(days).wall);
-        ClockWatch::open(dir, last_known, &reading(days)).look(&reading(days), ALONE)
+        ClockWatch::open(dir, None, last_known, &reading(days)).look(&reading(days), ALONE)
     }
 
     #[test]
@@ -139,10 +150,10 @@ mod tests {
     #[test]
     fn a_jump_is_on_disk_at_once_and_stays_in_doubt_after_a_reboot() {
         let dir = tempfile::tempdir().unwrap();
-        let mut watch = ClockWatch::open(dir.path(), None, &reading(1000));
+        let mut watch = ClockWatch::open(dir.path(), None, None, &reading(1000));
         assert!(watch.look(&reading(1000), ALONE).is_ok() && watch.look(&reading(1040), ALONE).is_err());
         let rebooted = ClockReading { boot_id: "b".into(), ..reading(1040) };
-        let time = ClockWatch::open(dir.path(), None, &rebooted).look(&rebooted, ALONE);
+        let time = ClockWatch::open(dir.path(), None, None, &rebooted).look(&rebooted, ALONE);
         assert!(matches!(time, Err(ClockDoubt::Jumped(_))), "{time:?}");
     }
 
@@ -165,5 +176,15 @@ mod tests {
         let text = r#"{"format":1,"wall":86400000000000,"boot_us":0,"boot_id":"a","by_hub":false}"#;
         fs::write(dir.path().join(KNOWN), text).unwrap();
         assert!(matches!(start(dir.path(), None, 1400), Err(ClockDoubt::Jumped(_))));
+    }
+
+    #[test]
+    fn a_jump_stays_in_doubt_on_a_new_disk_although_the_last_known_time_has_jumped_too() {
+        let [old, new, spare] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+        let mut watch = ClockWatch::open(old.path(), Some(spare.path()), None, &reading(1000));
+        assert!(watch.look(&reading(1000), ALONE).is_ok() && watch.look(&reading(1040), ALONE).is_err());
+        let mut watch =
+            ClockWatch::open(new.path(), Some(spare.path()), Some(reading(1040).wall), &reading(1040));
+        assert!(matches!(watch.look(&reading(1040), ALONE), Err(ClockDoubt::Jumped(_))));
     }
 }
