@@ -260,7 +260,15 @@ impl<N: Lines> Player<N> {
         let report = verify_export(&file[..]);
         ensure!(report.ok, "it doesn't verify: {:?}", report.problems);
         let kept = self.sites[site].kept(now());
-        let mut covered = Period { from: report.from_us, to: report.to_us };
+        // Footage of a wrong clock answers for its true time. The moment before its first frame has a gap only under that time.
+        let error = report.clock.iter().find_map(|wrong| Some(wrong.from_us - wrong.true_from_us?));
+        let stored = Period { from: report.from_us, to: report.to_us };
+        let mut covered = match error.filter(|_| !stored.contains(period.middle())) {
+            Some(error) => {
+                Period { from: stored.from - error - SECOND / FRAMES_PER_S, to: stored.to - error }
+            }
+            None => stored,
+        };
         let gaps = Vec::from_iter(report.gaps.iter().map(|gap| serde_json::json!(gap)));
         for gap in &gaps {
             let time = period_of(gap);
