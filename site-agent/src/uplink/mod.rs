@@ -46,6 +46,8 @@ pub use revision::assign_config_revision;
 
 /// A connection that lasted this long was healthy, so retry delays start again from the shortest.
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
+/// Nothing is recorded while the agent stops, and on a full line its goodbye can wait for half a minute.
+const GOODBYE_MAX: Duration = Duration::from_secs(3);
 /// Without a pause, a quick series of changes would leave no time for heartbeats, and the hub would take over.
 const RECONNECT_INTERVAL_MIN: Duration = Duration::from_secs(2);
 /// How long heartbeats wait for the disk to number a new configuration. After that, standbys get it later.
@@ -108,8 +110,13 @@ impl Uplink {
             cameras: self.cameras.clone(),
         };
         let mut lines = LineWatch::open(&self).await;
+        let goodbye_overdue = async {
+            cancel.cancelled().await;
+            tokio::time::sleep(GOODBYE_MAX).await;
+        };
         tokio::select! {
             () = self.follow_configuration(dialling, &cancel) => {}
+            () = goodbye_overdue => tracing::info!("the line is too full to say goodbye to the hub"),
             never = lines.run() => match never {},
             never = book.resolve_on_request(discovery, config.proxy.clone()) => match never {},
             never = self.renew_certificates(&book) => match never {},
