@@ -74,7 +74,11 @@ fn exported_frames(daemon: &Daemon, camera: &str, period: Period) -> anyhow::Res
     let mut left = Period { from: period.from + MARGIN, to: period.to - MARGIN };
     while left.to - left.from > FRAME {
         // Through the daemon's own client, since a site on a cable serves only HTTPS.
-        let file = daemon.download(&format!("{camera}/export.mp4?tail=1&{}", left.query()))?;
+        let file = match daemon.download(&format!("{camera}/export.mp4?tail=1&{}", left.query())) {
+            // Such a time has no frames, and counts against the tolerance like any other that lacks them.
+            Err(error) if format!("{error:#}").contains("nothing in this range can be exported") => break,
+            file => file?,
+        };
         let end = verify_export(&file[..]).to_us;
         for fragment in read_export_fragments(&file.into())? {
             let fragment = fragment?;
