@@ -54,11 +54,12 @@ pub fn losses_of(state: &ControlState, site: &SiteId) -> Losses {
         }
     };
     let periods = known.nodes.iter().map(period).chain(known.forgotten.iter().map(forgotten));
+    let partner = state.partner_of(site).and_then(|partner| state.site(&partner.site));
     Losses {
         runs: known.runs.clone(),
         cut_runs: known.cut_runs.clone(),
         is_recorder_gone: !record.has_recorder(),
-        is_partner_gone: state.partner_of(site).is_none(),
+        is_partner_gone: !partner.is_some_and(|partner| partner.has_recorder()),
         removed: record.removed.as_ref().map(|removed| removed.at),
         periods: periods.collect(),
     }
