@@ -84,7 +84,8 @@ async fn change_retention(
         return Err(ApiError::invalid("rules", format!("there must be 1 to {RETENTION_CHANGES_MAX}")));
     }
     let mut changes = asked.rules.iter().map(rules::change).collect::<Result<Vec<_>, _>>()?;
-    let state = api.log.state();
+    // A node that is behind would take the undoing of a change that it hasn't seen for no change.
+    let state = if asked.dry_run { api.log.state() } else { sharing::current(&api.log).await? };
     if state.fleet().copied_default_age().is_some() {
         let present = state.retention_rules().default;
         // A request that changes only the size repeats the age, without asking for it.

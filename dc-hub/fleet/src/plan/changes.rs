@@ -106,7 +106,9 @@ impl FleetApi {
     ) -> Changed {
         let Terms { author, accept_deletion, base_revision } = terms;
         let turn = self.turn().await;
-        let (state, dry_run) = (self.log.state(), author.dry_run);
+        let dry_run = author.dry_run;
+        // A node that is behind would leave out of its plan what undoes a change that it hasn't seen.
+        let state = if dry_run { self.log.state() } else { sharing::current(&self.log).await? };
         let revision = state.fleet().revision();
         if base_revision.is_some_and(|base| base != revision) {
             return Err(ApiError::new(ErrorKind::Conflict, FleetRefusal::Changed(revision).to_string()));
