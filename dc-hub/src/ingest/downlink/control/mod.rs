@@ -293,14 +293,19 @@ impl ControlStreamTask {
     }
 
     /// Ledgers with unfinished segments that a site may have offered as part of a digest: it has to know
-    /// which parts are here.
+    /// which parts are here. One that hasn't ended here makes the digests differ, and is left for the site to offer, since only that
+    /// shows whether it is shorter there.
     fn partially_held(&self, offer: &proto::Offer) -> Vec<LedgerId> {
         if offer.settled.is_none() {
             return Vec::new();
         }
         let unfinished = self.peer.downlink.vault.unfinished_ledgers(&self.peer.sender);
         self.peer.ledgers.accept(unfinished.iter().cloned());
-        unfinished.into_iter().collect()
+        let archive = self.peer.downlink.vault.archive();
+        unfinished
+            .into_iter()
+            .filter(|ledger| archive.ledger(ledger).is_some_and(|record| record.ended))
+            .collect()
     }
 
     /// Once the site has sent all offered entries, salvages unfinished segments that no entry mentions.
