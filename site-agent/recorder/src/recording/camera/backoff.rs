@@ -23,8 +23,11 @@ pub(super) enum RetryDelay {
     Long,
 }
 
-/// Delays are reset after a session that delivered frames for this long.
+/// Refused logins are forgotten after a session that delivered frames for this long.
 pub(super) const HEALTHY_AFTER: Duration = Duration::from_secs(30);
+/// The short delay is reset after a session that delivered frames for this long. Some cameras hang up every few seconds, and
+/// each wait then costs footage. Such a session's login was accepted, so it leads to no lock-out.
+const WORTHWHILE_AFTER: Duration = Duration::from_secs(2);
 
 const SHORT: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(30));
 const AFTER_REFUSAL: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
@@ -54,8 +57,11 @@ impl CameraBackoff {
 
     /// The delay before the next attempt, after a session that delivered frames for `healthy_for` (zero if it never started).
     pub(super) fn wait(&mut self, delay: RetryDelay, healthy_for: Duration) -> Duration {
+        if healthy_for >= WORTHWHILE_AFTER {
+            self.short = SHORT;
+        }
         if healthy_for >= HEALTHY_AFTER {
-            (self.short, self.after_refusal) = (SHORT, AFTER_REFUSAL);
+            self.after_refusal = AFTER_REFUSAL;
         }
         let without_session = self.without_session;
         self.without_session =
@@ -131,6 +137,16 @@ mod tests {
         let wait = backoff.wait(RetryDelay::Short, HEALTHY_AFTER).as_secs_f64();
         within(&[wait], &[0.25], 0.5..1.5);
         within(&waits(&mut backoff, RetryDelay::AfterRefusal, 1), &[10.0], 1.0..1.5);
+    }
+
+    #[test]
+    fn a_camera_that_hangs_up_is_tried_at_once_only_if_it_gives_footage() {
+        let after_sessions_of = |ms| {
+            let mut backoff = CameraBackoff::new(4);
+            [Duration::from_millis(ms); 5].map(|lasted| backoff.wait(RetryDelay::Short, lasted).as_secs_f64())
+        };
+        within(&after_sessions_of(5_000), &[0.25; 5], 0.5..1.5);
+        within(&after_sessions_of(500), &[0.25, 0.5, 1.0, 2.0, 4.0], 0.5..1.5);
     }
 
     #[test]
