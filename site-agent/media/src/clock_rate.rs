@@ -4,16 +4,25 @@
 //! only send 21: played by its timestamps, an hour would last 50 minutes. So the camera's clock is compared
 //! with ours. Frames can arrive late but never early, so only the least delayed frame of every ten seconds
 //! is used. Then neither a stall nor the burst after it looks like a wrong clock.
+//!
+//! A wrong clock drifts steadily, whereas a network's delay changes in steps. So the rate is measured over a run of such frames
+//! that keep one pace. The smaller the error, the longer the run that it takes to show.
 
 use std::time::Duration;
 
 use crate::VIDEO_TIMESCALE;
 use crate::frame::ArrivalTime;
 
-/// The duration of one measurement.
+/// Each such time gives one frame to the measurement.
 const WINDOW: Duration = Duration::from_secs(10);
-/// Smaller deviations are attributed to the network.
-const TOLERANCE_PPM: i64 = 50_000;
+/// A frame that is closer to the one before it says too little about the pace.
+const SPACING_MIN_US: i64 = 5_000_000;
+/// A frame keeps the pace if it arrives within this time of when it is expected.
+const JITTER_US: u64 = 100_000;
+/// The rate is changed when it is off by this much over a whole run.
+const DRIFT_MIN_US: u64 = 500_000;
+/// A run ends after this time. So the error of a common crystal never adds up to a change, and a new rate isn't hidden by the old one.
+const RUN_MAX_US: i64 = 600_000_000;
 /// Larger deviations can't come from a camera's clock.
 const RATE_PPM: std::ops::RangeInclusive<i64> = 100_000..=10_000_000;
 /// The value for a clock that counts 90,000 ticks per second.
@@ -24,10 +33,43 @@ pub(crate) struct ClockRate {
     /// The real duration of a second of the camera's clock, in microseconds.
     ppm: i64,
     window: Option<Window>,
-    /// The least delayed frame of the previous window.
-    before: Option<Frame>,
-    /// The result of the last two windows.
-    measured: Option<i64>,
+    run: Option<Run>,
+}
+
+/// The first and the last of the least delayed frames that have kept one pace.
+#[derive(Clone, Copy)]
+struct Run {
+    first: Frame,
+    last: Frame,
+}
+
+impl Run {
+    /// Returns the rate between its ends, if a clock can have it.
+    fn ppm(self) -> Option<i64> {
+        let stamped_us = Some(self.stamped_us()).filter(|us| *us > 0)?;
+        let ppm = i128::from(self.real_us()) * i128::from(NOMINAL_PPM) / i128::from(stamped_us);
+        i64::try_from(ppm).ok().filter(|ppm| RATE_PPM.contains(ppm))
+    }
+
+    fn real_us(self) -> i64 {
+        self.last.boot_us.saturating_sub(self.first.boot_us)
+    }
+
+    fn stamped_us(self) -> i64 {
+        self.last.pts_us.saturating_sub(self.first.pts_us)
+    }
+
+    /// Returns by how much its length is wrong if it is played at this rate.
+    fn drift_us(self, ppm: i64) -> u64 {
+        let played_us = i128::from(self.stamped_us()) * i128::from(ppm) / i128::from(NOMINAL_PPM);
+        u64::try_from(played_us.abs_diff(self.real_us().into())).unwrap_or(u64::MAX)
+    }
+
+    /// Returns whether the next step keeps this run's pace. A clock that is far off is also less steady.
+    fn is_continued_by(self, step: Self) -> bool {
+        let tolerance_us = JITTER_US.max(step.drift_us(NOMINAL_PPM) / 4);
+        self.real_us() < RUN_MAX_US && self.ppm().is_some_and(|ppm| step.drift_us(ppm) <= tolerance_us)
+    }
 }
 
 struct Window {
@@ -49,14 +91,15 @@ impl Frame {
 
 impl Default for ClockRate {
     fn default() -> Self {
-        Self { ppm: NOMINAL_PPM, window: None, before: None, measured: None }
+        Self { ppm: NOMINAL_PPM, window: None, run: None }
     }
 }
 
 impl ClockRate {
     /// The camera's clock starts from a new value, but is still the same clock.
     pub(crate) fn restart(&mut self) {
-        (self.window, self.before, self.measured) = (None, None, None);
+        self.window = None;
+        self.run = None;
     }
 
     /// The real duration of a second of the camera's clock, in microseconds.
@@ -80,30 +123,30 @@ impl ClockRate {
         }
         let least_delayed = window.least_delayed;
         self.window = None;
-        let before = self.before.replace(least_delayed);
-        before.and_then(|before| measure(before, least_delayed)).is_some_and(|ppm| self.measured(ppm))
+        self.extend_run(least_delayed).is_some_and(|run| self.adopt(run))
     }
 
-    /// A result only counts if two consecutive measurements agree.
-    fn measured(&mut self, ppm: i64) -> bool {
-        let Some(before) = self.measured.replace(ppm) else { return false };
-        if before.abs_diff(ppm) > TOLERANCE_PPM.unsigned_abs() {
-            return false;
+    /// Returns the run if the frame has kept its pace. Otherwise a new run begins with the step to this frame.
+    fn extend_run(&mut self, frame: Frame) -> Option<Run> {
+        let run = self.run.get_or_insert(Run { first: frame, last: frame });
+        let step = Run { first: run.last, last: frame };
+        if step.real_us() < SPACING_MIN_US {
+            return None;
         }
-        let mean = i64::midpoint(before, ppm);
-        let mean = if mean.abs_diff(NOMINAL_PPM) < TOLERANCE_PPM.unsigned_abs() { NOMINAL_PPM } else { mean };
-        let differs = mean.abs_diff(self.ppm) >= TOLERANCE_PPM.unsigned_abs();
-        if differs {
-            self.ppm = mean;
+        if !run.is_continued_by(step) {
+            *run = step;
+            return None;
         }
-        differs
+        run.last = frame;
+        Some(*run)
     }
-}
 
-fn measure(before: Frame, now: Frame) -> Option<i64> {
-    let (real, stamped) = (now.boot_us - before.boot_us, now.pts_us.checked_sub(before.pts_us)?);
-    let ppm = i128::from(real) * i128::from(NOMINAL_PPM) / i128::from((stamped > 0).then_some(stamped)?);
-    i64::try_from(ppm).ok().filter(|ppm| RATE_PPM.contains(ppm))
+    /// Takes the run's rate if the present one is clearly wrong for it. Returns whether the rate has changed.
+    fn adopt(&mut self, run: Run) -> bool {
+        let Some(ppm) = run.ppm().filter(|_| run.drift_us(self.ppm) >= DRIFT_MIN_US) else { return false };
+        self.ppm = if run.drift_us(NOMINAL_PPM) < DRIFT_MIN_US / 2 { NOMINAL_PPM } else { ppm };
+        true
+    }
 }
 
 #[cfg(test)]
@@ -138,5 +181,29 @@ mod tests {
         let stalls = |n: i64| if n % 500 < 100 { (100 - n % 500) * 40_000 } else { 0 };
         assert_eq!(rate_after(5_000, 40_000, stalls), NOMINAL_PPM, "four seconds of every twenty");
         assert_eq!(rate_after(5_000, 40_010, |_| 0), NOMINAL_PPM, "a common crystal");
+    }
+
+    #[test]
+    fn a_small_error_is_measured_as_soon_as_it_adds_up() {
+        assert_eq!(rate_after(750, 41_600, |_| 0), 1_040_000, "4 % slow, after 31 s");
+        assert_eq!(rate_after(800, 38_400, |_| 0), 960_000, "4 % fast, after 31 s");
+        assert_eq!(rate_after(5_000, 40_080, |_| 0), NOMINAL_PPM, "0.2 % are 0.4 s after 200 s");
+        assert_eq!(rate_after(7_500, 40_080, |_| 0), 1_002_000, "and 0.6 s after 300 s");
+        assert_eq!(rate_after(200_000, 40_010, |_| 0), NOMINAL_PPM, "a common crystal, after two hours");
+    }
+
+    #[test]
+    fn a_delay_that_stays_is_not_mistaken_for_clock_drift() {
+        for step_us in [600_000, 8_000_000] {
+            for frames in (500..5_000).step_by(250) {
+                assert_eq!(rate_after(frames, 40_000, |n| n / 1_100 * step_us), NOMINAL_PPM);
+            }
+        }
+    }
+
+    #[test]
+    fn a_queue_that_has_stopped_growing_leaves_the_clock_as_it_is() {
+        let growing_for_40_s = |n: i64| n.min(1_000) * 1_600;
+        assert_eq!(rate_after(2_500, 40_000, growing_for_40_s), NOMINAL_PPM);
     }
 }
