@@ -28,6 +28,7 @@ mod run;
 mod sample;
 mod site_line;
 mod sound_watch;
+mod standstill;
 mod transit;
 
 use std::net::SocketAddr;

@@ -17,6 +17,7 @@ use super::failure::{Failure, FailureContext, Step};
 use super::meter::Meter;
 use super::multicast::SendingRequest;
 use super::sound_watch::SoundWatch;
+use super::standstill::{READING_INTERVAL, StandstillWatch};
 use super::transit::{Received, Transit};
 use super::{CameraEvent, CameraSessionOptions, StreamEndpoint};
 use crate::onvif::KeyframeRequester;
@@ -80,6 +81,7 @@ pub(super) async fn receive(
         began: now,
         last_frame: now,
         blocked: Duration::ZERO,
+        standstills: StandstillWatch::new(clock::boot_us()),
         unreadable_tracks: BTreeSet::new(),
         unreadable_packets: 0,
         meter: Meter::default(),
@@ -119,8 +121,9 @@ struct Receiver<'a> {
     connected: Option<Instant>,
     began: Instant,
     last_frame: Instant,
-    /// How long sending events has blocked since the last frame. Doesn't count as the camera's silence.
+    /// How long sending events has blocked, or the recorder has stood still, since the last frame. Doesn't count as the camera's silence.
     blocked: Duration,
+    standstills: StandstillWatch,
     /// Tracks with an unreadable packet. Each is logged once.
     unreadable_tracks: BTreeSet<TrackKind>,
     /// Of the video since the last frame.
@@ -142,19 +145,30 @@ impl Receiver<'_> {
     async fn run(&mut self) -> Failure {
         self.limit_window();
         loop {
-            let deadline = self.last_frame + self.blocked + self.first_frame_timeout.unwrap_or(FRAME_TIMEOUT);
-            // If the camera keeps sending audio, the timeout below never fires.
-            if clock::now() > deadline {
-                return self.silent();
-            }
-            let item = match tokio::time::timeout_at(deadline.into(), self.playing.session.next()).await {
-                Ok(Ok(item)) => item,
-                Ok(Err(error)) => return self.context.failed(Step::Receive, error),
-                Err(_) => return self.silent(),
+            let item = match self.next_item().await {
+                Some(Ok(item)) => item,
+                Some(Err(error)) => return self.context.failed(Step::Receive, error),
+                None => return self.silent(),
             };
             if let Err(failure) = self.item(item).await {
                 return failure;
             }
+        }
+    }
+
+    /// Returns `None` when the next frame is overdue, even if the camera keeps sending sound.
+    async fn next_item(&mut self) -> Option<Result<Item, RtspError>> {
+        let due = self.last_frame + self.first_frame_timeout.unwrap_or(FRAME_TIMEOUT);
+        let mut next = std::pin::pin!(self.playing.session.next());
+        let mut item = None;
+        loop {
+            let standstill = self.standstills.read(clock::boot_us());
+            // The clock of timeouts leaves out the time for which a machine was suspended.
+            self.blocked = (self.blocked + standstill).min(clock::since(self.last_frame));
+            if item.is_some() || clock::now() > due + self.blocked {
+                return item;
+            }
+            item = tokio::time::timeout(READING_INTERVAL, &mut next).await.ok();
         }
     }
 
@@ -228,16 +242,13 @@ impl Receiver<'_> {
     }
 
     async fn picture(&mut self, Picture { mut frame, lost_packets }: Picture) -> Result<(), Failure> {
-        // If this process had been running, it would have given the session up by now.
-        let follows_standstill = self.first_frame_timeout.is_none()
-            && clock::since(self.last_frame) > self.blocked + FRAME_TIMEOUT;
         self.last_frame = clock::now();
         self.note_pace();
         self.blocked = Duration::ZERO;
         let unreadable_packets = std::mem::take(&mut self.unreadable_packets);
         let lost = unreadable_packets > 0 || lost_packets > 0;
         let step_90k = frame.pts_90k.saturating_sub(std::mem::replace(&mut self.last_pts_90k, frame.pts_90k));
-        let has_skipped = self.follow_line(&frame, lost_packets, follows_standstill).await;
+        let has_skipped = self.follow_line(&frame, lost_packets).await;
         frame.arrival = self.dated_back(frame.arrival);
         if lost && !has_skipped && self.connected.is_some() {
             self.frames_lost = true;
@@ -302,14 +313,14 @@ impl Receiver<'_> {
     }
 
     /// Reports the frames that the site's line has cost before this one. Returns whether there are any.
-    async fn follow_line(&mut self, frame: &VideoFrame, lost_packets: u32, follows_standstill: bool) -> bool {
+    async fn follow_line(&mut self, frame: &VideoFrame, lost_packets: u32) -> bool {
         let observer = &self.task.observer;
         let received = Received {
             pts_90k: frame.pts_90k,
             boot_us: frame.arrival.boot_us,
             is_key: frame.key,
             follows_lost_packets: lost_packets > 0,
-            follows_standstill,
+            follows_standstill: self.standstills.is_first_after(frame.arrival.boot_us),
         };
         let Some(line) = observer.line_state() else {
             self.transit.add_local(received);
@@ -406,6 +417,7 @@ impl Receiver<'_> {
         send_event(self.events, event).await;
         let waited = since.elapsed();
         self.blocked += waited;
+        self.standstills.excuse(waited);
         self.last_stall = (waited >= STALL_MIN).then(clock::now).or(self.last_stall);
     }
 }

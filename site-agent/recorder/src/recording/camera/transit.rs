@@ -105,7 +105,7 @@ impl Transit {
         let congested_us = line.congested_us.max(delivery.skipped_us);
         let explained_us = CONGESTION_LASTS_US.max(self.waited_us.unsigned_abs());
         let is_congested = congested_us >= Some(before.boot_us.saturating_sub(explained_us));
-        self.follow_delay(passed_us, step_us, is_congested || frame.follows_standstill);
+        self.follow_delay(passed_us, step_us, is_congested || self.has_stood_still_since(before));
         delivery.video += Duration::from_micros(skip.map_or(step_us, |_| usual_us).unsigned_abs());
         if self.is_behind || skip.is_some() {
             delivery.behind_us = Some(frame.boot_us);
@@ -115,25 +115,34 @@ impl Transit {
 
     /// Adds a frame that has come over no site's line. It can only have waited for the recorder.
     pub(super) fn add_local(&mut self, frame: Received) {
-        if frame.follows_standstill {
-            self.woke_us = frame.boot_us;
-        }
-        if let Some((_, passed_us, step_us)) = self.advance(frame) {
-            self.follow_delay(passed_us, step_us, frame.follows_standstill);
+        if let Some((before, passed_us, step_us)) = self.advance(frame) {
+            self.follow_delay(passed_us, step_us, self.has_stood_still_since(before));
         }
         if frame.boot_us > self.woke_us + LOCAL_BACKLOG_US {
             (self.delay_us, self.waited_us) = (0, 0);
         }
     }
 
+    /// Returns whether the recorder has stood still since this frame arrived.
+    fn has_stood_still_since(&self, frame: Received) -> bool {
+        frame.boot_us < self.woke_us
+    }
+
     /// Returns the frame before this one, the time between their arrivals, and that between their timestamps.
     /// Returns `None` for a frame that is out of order, and after a jump of the camera's clock.
     fn advance(&mut self, frame: Received) -> Option<(Received, i64, i64)> {
+        if frame.follows_standstill {
+            self.woke_us = frame.boot_us;
+        }
         let before = *self.latest.get_or_insert(frame);
         let passed_us = frame.boot_us.saturating_sub(before.boot_us).cast_signed();
         let step_us = frame.pts_90k.saturating_sub(before.pts_90k).saturating_mul(1_000_000)
             / i64::from(VIDEO_TIMESCALE);
         if (-DISORDER_US..=0).contains(&step_us) {
+            if step_us < 0 && self.has_stood_still_since(before) {
+                // A B-frame was taken before the frame that it follows, so it has waited at least since that arrived.
+                self.waited_us = self.waited_us.min(self.delay_us) + passed_us;
+            }
             return None;
         }
         self.latest = Some(frame);
@@ -228,6 +237,8 @@ mod tests {
     fn frames_that_have_waited_for_a_frozen_recorder_keep_their_times() {
         let skipping = [(0, 0), (200, 23_000), (400, 23_000), (23_200, 23_200)];
         assert_eq!(date_local(&skipping), [0, 200, 400, 23_200]);
+        let after_b_frame = date_local(&[(0, 0), (300, 300), (100, 23_000), (600, 23_000)]);
+        assert_eq!(after_b_frame, [0, 300, 300, 600]);
         // This camera has stood still too, and so has its clock.
         assert_eq!(date_local(&[(0, 0), (200, 23_000), (6200, 29_000)]), [0, 200, 29_000]);
         assert_eq!(date_local(&[(0, 0), (200, 4000), (400, 8000)]), [0, 4000, 8000]);
