@@ -2,7 +2,7 @@
 //!
 //! A long step between two frames alone proves nothing, since cameras fall to one frame in several seconds at night. It is a hole if
 //! packets were lost in it, or if the next frame follows quickly. A pause in the frames' arrival proves nothing either, since they may
-//! all be waiting in the camera. So frames are held back for a moment until that is clear.
+//! all be waiting in the camera. Those would then come faster than they were taken. So frames are held back for a moment until that is clear.
 
 use std::time::Duration;
 
@@ -22,6 +22,10 @@ const LOSS_FACTOR: i64 = 2;
 const STALL_MIN_US: i64 = 1_000_000;
 /// All frames that have waited arrive within this time.
 const BACKLOG_US: i64 = 1_000_000;
+/// Late frames are live if they keep the pace of their timestamps for this long.
+const LIVE_MIN_US: i64 = 500_000;
+/// They keep that pace if they are off by no more than this many percent.
+const PACE_TOLERANCE_PERCENT: i64 = 10;
 
 const PAUSE: &str = "the camera sent no frames for this time, although it stayed connected";
 const LOSS: &str = "the frames of this time were lost on their way from the camera";
@@ -57,8 +61,9 @@ impl Moment {
 enum Doubt {
     /// The first of them came after a long step, which is a hole or the first step of a lower frame rate.
     Pause { step_us: i64 },
-    /// They are late, and the camera may have dropped those that it had no room for. `before` is the last frame that was on time.
-    Stall { before: Moment },
+    /// They are late, and the camera may have dropped those that it had no room for. `before` is the last frame that was on time,
+    /// and `first_late` the place of the next one among the held events.
+    Stall { before: Moment, first_late: usize },
 }
 
 /// Passes a camera's events on in their order, with a [`CameraEvent::Skipped`] at each hole.
@@ -103,10 +108,12 @@ impl HoleFinder {
         self.doubt.map(|(_, until_us)| until_us)
     }
 
-    /// Stops waiting for further frames, and returns the held events as they came.
+    /// Stops waiting for further frames, and returns the held events.
     pub(super) fn release(&mut self) -> Vec<CameraEvent> {
-        if let Some((Doubt::Pause { step_us }, _)) = self.doubt.take() {
-            self.note_step(step_us);
+        match self.doubt.take() {
+            Some((Doubt::Pause { step_us }, _)) => self.note_step(step_us),
+            Some((Doubt::Stall { before, first_late }, _)) => self.mark_freeze(before, first_late),
+            None => {}
         }
         std::mem::take(&mut self.held)
     }
@@ -117,7 +124,7 @@ impl HoleFinder {
         let Some(last) = self.last.replace(frame) else { return };
         let doubt = self.doubt.take();
         let delay_us = match doubt {
-            Some((Doubt::Stall { before }, _)) => last.delay_us_since(before),
+            Some((Doubt::Stall { before, .. }, _)) => last.delay_us_since(before),
             _ => 0,
         };
         // Timestamps may jump, but no step is longer than the time that has passed.
@@ -129,13 +136,16 @@ impl HoleFinder {
                 self.held.insert(after.unwrap_or(0), CameraEvent::Skipped { detail: PAUSE });
             }
             Some((Doubt::Pause { step_us: pause_us }, _)) => self.note_step(pause_us),
-            Some((Doubt::Stall { before }, _)) if self.is_long(step_us, LOSS_MIN_US, LOSS_FACTOR) => {
+            Some((Doubt::Stall { before, .. }, _)) if self.is_long(step_us, LOSS_MIN_US, LOSS_FACTOR) => {
                 self.date_back(before);
                 return self.held.push(CameraEvent::Skipped { detail: LOSS });
             }
-            Some((Doubt::Stall { before }, until_us)) => {
+            Some((Doubt::Stall { before, first_late }, until_us)) => {
                 let is_late = frame.delay_us_since(before) >= STALL_MIN_US;
                 self.doubt = doubt.filter(|_| is_late && frame.arrival.boot_us < until_us);
+                if is_late && self.doubt.is_none() {
+                    self.mark_freeze(before, first_late);
+                }
                 return self.note_step(step_us);
             }
             None => {}
@@ -154,8 +164,24 @@ impl HoleFinder {
         } else {
             self.note_step(step_us);
             if stamped_us > 0 && frame.delay_us_since(last) >= STALL_MIN_US {
-                self.doubt = wait(Doubt::Stall { before: last }, BACKLOG_US);
+                self.doubt = wait(Doubt::Stall { before: last, first_late: self.held.len() }, BACKLOG_US);
             }
+        }
+    }
+
+    /// Puts a hole before the late frames if they don't catch up. Then none has waited: the camera has frozen, and so have its timestamps.
+    fn mark_freeze(&mut self, before: Moment, first_late: usize) {
+        let mut late = self.held.iter().skip(first_late).filter_map(|event| match event {
+            CameraEvent::Video(frame) => Some(Moment::of(frame)),
+            _ => None,
+        });
+        let Some(first) = late.next() else { return };
+        let Some(last) = late.max_by_key(|frame| frame.pts_90k) else { return };
+        let passed_us = last.passed_us_since(first);
+        let off_us = last.stamped_us_since(first).saturating_sub(passed_us).saturating_abs();
+        let is_live = passed_us >= LIVE_MIN_US && off_us <= passed_us / 100 * PACE_TOLERANCE_PERCENT;
+        if is_live && self.is_long(first.delay_us_since(before), PAUSE_MIN_US, PAUSE_FACTOR) {
+            self.held.insert(first_late, CameraEvent::Skipped { detail: PAUSE });
         }
     }
 

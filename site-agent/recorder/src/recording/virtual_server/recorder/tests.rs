@@ -318,6 +318,22 @@ fn a_stall_is_a_gap_only_as_far_as_frames_are_missing() {
 }
 
 #[test]
+fn a_freeze_that_the_timestamps_leave_out_is_a_gap() {
+    let mut scene = Scene::new();
+    scene.send_live(0..2500, 100);
+    scene.send(2500..6000, 100, |ms| (ms, ms + 8000));
+    assert_eq!(scene.gaps(), [(2400, 10_500, GapCause::LostPackets)]);
+}
+
+#[test]
+fn late_frames_that_catch_up_slowly_are_no_gap() {
+    let mut scene = Scene::new();
+    scene.send_live(0..2500, 100);
+    scene.send(2500..17_500, 100, |ms| (ms, 5500 + (ms - 2500) * 4 / 5));
+    assert_eq!(scene.gaps(), []);
+}
+
+#[test]
 fn a_camera_that_slows_down_has_no_gap() {
     for step in [1000, 3000, 9000] {
         let mut scene = Scene::new();
