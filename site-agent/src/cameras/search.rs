@@ -11,12 +11,15 @@ use provision::settings::{TEXT_BYTES_MAX, to_recorder_camera};
 use recorder::recording::camera::{
     Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect,
 };
-use recorder::settings::{Camera, Credentials, DeviceIdentity, address_of, defaults};
+use recorder::settings::{Camera, Credentials, DeviceIdentity, address_of, defaults, uses_tls};
 use service::config::Secret;
 use url::Url;
 
 use super::moved;
 use super::store::CameraStore;
+
+const UNPINNED_ONVIF: &str = "its ONVIF service is left out, since that certificate can't be pinned: \
+                              set onvif for detections, its card and restarts";
 
 /// Each occupies a thread.
 const DEVICES_AT_ONCE: usize = 32;
@@ -143,8 +146,13 @@ fn cameras_of(
             streams: Vec::new(),
             proposal: None,
         };
-        // Keyframes are requested over HTTP, and from the device's first encoders.
-        let onvif = (number == 1 && service.scheme() == "http").then(|| service.to_string());
+        // No certificate is pinned for ONVIF, so a device that takes this one's address would get a digest of the password.
+        let evades_pin = service.scheme() == "https" && streams.iter().any(|(url, _)| uses_tls(url));
+        if evades_pin && found.detail.is_empty() {
+            UNPINNED_ONVIF.clone_into(&mut found.detail);
+        }
+        // Keyframes are requested from the device's first encoders.
+        let onvif = (number == 1 && !evades_pin).then(|| service.to_string());
         if added.is_none()
             && !streams.is_empty()
             && let Err(why) = propose(&mut found, streams, onvif, login)
@@ -267,6 +275,26 @@ mod tests {
                 ("NVR 4", Failed, None)
             ]
         );
+    }
+
+    #[test]
+    fn a_service_over_https_is_proposed_unless_the_streams_are_pinned() {
+        const SERVICE: &str = "https://10.0.0.5/onvif";
+        for (url, onvif, detail) in
+            [("rtsp://10.0.0.5/1", Some(SERVICE), ""), ("rtsps://10.0.0.5/1", None, UNPINNED_ONVIF)]
+        {
+            let streams = vec![(url.parse().unwrap(), VideoFormat::default())];
+            let offered = DeviceStreams {
+                service: SERVICE.parse().unwrap(),
+                model: String::new(),
+                identity: None,
+                cameras: vec![DeviceCamera { streams, remark: String::new() }],
+            };
+            let device = serde_json::json!({ "address": "", "service": "", "name": "Door", "model": "", "state": "added", "detail": "", "streams": [] });
+            let found = cameras_of(&serde_json::from_value(device).unwrap(), offered, None, &[]).remove(0);
+            assert_eq!(found.detail, detail);
+            assert_eq!(found.proposal.unwrap().onvif.as_deref(), onvif);
+        }
     }
 
     #[test]

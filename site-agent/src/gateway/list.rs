@@ -80,7 +80,7 @@ fn onvif(
     pictures: SocketAddr,
     before: Option<&ListedOnvifService>,
 ) -> Option<ListedOnvifService> {
-    let onvif = camera.onvif.as_ref()?;
+    let onvif = camera.onvif.as_ref().filter(|onvif| onvif.passes_gateways())?;
     let Some((address, media)) = onvif.media_endpoint() else { return before.cloned() };
     let paths = [onvif.service(), &media].map(|url| path_and_query(url).to_owned());
     let fits = paths.iter().all(|path| path.len() <= ONVIF_PATH_BYTES_MAX);

@@ -243,10 +243,12 @@ impl Route {
 }
 
 fn tunneled(camera: &Camera, dialer: &Arc<dyn TunnelDialer>) -> Camera {
+    let onvif = camera.onvif.as_ref().filter(|onvif| onvif.passes_gateways());
     Camera {
         addresses: AllowedAddresses::Tunneled(dialer.clone()),
+        card: camera.card && onvif.is_some(),
         // What one gateway claims about the camera must not be remembered for other routes.
-        onvif: camera.onvif.as_ref().map(|onvif| Arc::new(OnvifClient::new(onvif.service().clone()))),
+        onvif: onvif.map(|onvif| Arc::new(OnvifClient::new(onvif.service().clone()))),
         ..camera.clone()
     }
 }

@@ -154,6 +154,11 @@ impl OnvifClient {
         &self.service
     }
 
+    /// Returns whether a gateway can carry its requests. It has to read them, so it carries no HTTPS.
+    pub fn passes_gateways(&self) -> bool {
+        self.service.scheme() == "http"
+    }
+
     /// The address and the URL of the media service, once the camera has listed its profiles there.
     pub fn media_endpoint(&self) -> Option<(SocketAddr, Url)> {
         self.discovered().and_then(|discovered| Some((discovered.address?, discovered.media)))
@@ -291,7 +296,8 @@ fn spawn_unless(
     let (stream, log_in) = (stream.id.clone(), stream.credentials.clone());
     let (onvif, addresses, deadline) = (onvif.clone(), addresses.clone(), clock::now() + TIMEOUT);
     Some(tokio::spawn(async move {
-        let (host, port) = (onvif.service.host_str().unwrap_or_default(), onvif.service.port().unwrap_or(80));
+        let host = onvif.service.host_str().unwrap_or_default();
+        let port = onvif.service.port_or_known_default().unwrap_or(80);
         let found = tokio::time::timeout_at(deadline.into(), addresses.endpoints(&stream, host, port)).await;
         let endpoint = match found {
             Ok(Ok(found)) => found[0].clone(),

@@ -42,9 +42,9 @@ pub fn check_transport(url: &Url, transport: Transport) -> Result<(), &'static s
 /// The streams' login is used for ONVIF as well, so the host must be the same.
 pub fn onvif_url(text: &str, streams: &[Stream]) -> Result<Noted<Url>, String> {
     let url = read_stored(text, "http").map_err(|error| explain(&error, "http"))?;
-    if url.value.scheme() != "http" {
+    if !matches!(url.value.scheme(), "http" | "https") {
         return Err(format!(
-            "is {}, but ONVIF requests are sent over http; {}",
+            "is {}, but ONVIF requests are sent over http or https; {}",
             url.value.scheme(),
             example("http")
         ));
