@@ -30,6 +30,7 @@ mod site_line;
 mod sound_watch;
 mod standstill;
 mod transit;
+mod udp_fallback;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -45,7 +46,7 @@ use wire::proto::GapCause;
 use crate::onvif::Service;
 use crate::settings::{Camera, Schedule};
 use crate::source::stream::quirks::Transport;
-use crate::source::stream::{Quirks, Stream};
+use crate::source::stream::{Quirks, Stream, uses_tls};
 
 pub use crate::onvif::OnvifClient;
 #[doc(hidden)]
@@ -203,9 +204,26 @@ impl CameraSessionOptions {
         // A tunnel carries nothing but the RTSP connection.
         if self.addresses.tunnels().is_some() {
             Quirks { transport: Transport::Tcp, ..quirks }
+        } else if self.stream.memory().is_none() && self.may_change_to_udp() && self.stream.facts().udp_only {
+            // A standby goes by the site's experience.
+            Quirks { transport: Transport::Udp, ..quirks }
         } else {
             quirks
         }
+    }
+
+    /// Returns whether UDP may take the place of TCP. TLS wouldn't protect it, and a tunnel doesn't carry it.
+    fn may_change_to_udp(&self) -> bool {
+        self.stream.quirks.transport == Transport::Tcp
+            && !uses_tls(&self.stream.url)
+            && self.addresses.tunnels().is_none()
+    }
+
+    /// Returns the same options with another transport.
+    fn with_transport(&self, transport: Transport) -> Arc<Self> {
+        let mut changed = self.clone();
+        changed.stream.quirks.transport = transport;
+        Arc::new(changed)
     }
 
     fn onvif(&self) -> Option<Service<'_>> {

@@ -35,12 +35,7 @@ impl TransportChoice {
             before.observer.set_multicast(None);
             stop_sending(&before);
         }
-        if !self.falls_back {
-            return configured.clone();
-        }
-        let mut unicast = CameraSessionOptions::clone(configured);
-        unicast.stream.quirks.transport = Transport::Tcp;
-        Arc::new(unicast)
+        if self.falls_back { configured.with_transport(Transport::Tcp) } else { configured.clone() }
     }
 
     /// `failure` is that of multicast. Returns whether the next session is a fallback, which needn't wait.

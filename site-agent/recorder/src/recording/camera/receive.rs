@@ -19,6 +19,7 @@ use super::multicast::SendingRequest;
 use super::sound_watch::SoundWatch;
 use super::standstill::{READING_INTERVAL, StandstillWatch};
 use super::transit::{Received, Transit};
+use super::udp_fallback::SessionYield;
 use super::{CameraEvent, CameraSessionOptions, StreamEndpoint};
 use crate::onvif::KeyframeRequester;
 use crate::source::device::CameraDevice;
@@ -44,12 +45,27 @@ pub(super) struct SessionEnd {
     pub(super) connected: bool,
     /// For how long there were frames.
     pub(super) healthy_for: Duration,
+    /// Whether it has played for [`FRAME_TIMEOUT`] without a single video packet.
+    pub(super) was_silent: bool,
+}
+
+impl SessionEnd {
+    pub(super) fn delivered(&self) -> SessionYield {
+        if self.connected {
+            SessionYield::Frames
+        } else if self.was_silent {
+            SessionYield::Silence
+        } else {
+            SessionYield::Nothing
+        }
+    }
 }
 
 /// Sends events until the session ends.
 pub(super) async fn receive(
     playing: Playing,
     (task, context): (&CameraSessionOptions, &FailureContext),
+    is_udp_fallback: bool,
     keyframes: &mut KeyframeRequester,
     events: &mpsc::Sender<CameraEvent>,
 ) -> SessionEnd {
@@ -58,11 +74,13 @@ pub(super) async fn receive(
     let device = task.device();
     task.observer.set_turned_away(false);
     let mut receiver = Receiver {
-        // A group that stays silent is given up for unicast, however slow its device is.
-        first_frame_timeout: Some(match group {
-            Some(_) => FRAME_TIMEOUT,
-            None => device.timeout(&task.stream).max(FRAME_TIMEOUT),
+        // A group or a try of UDP that stays silent is given up for TCP, however slow its device is.
+        first_frame_timeout: Some(if group.is_some() || is_udp_fallback {
+            FRAME_TIMEOUT
+        } else {
+            device.timeout(&task.stream).max(FRAME_TIMEOUT)
         }),
+        is_udp_fallback,
         device,
         sending: group.and_then(|group| SendingRequest::new(task, group, now)),
         may_begin_midway: group.is_some(),
@@ -95,7 +113,9 @@ pub(super) async fn receive(
     let connected = receiver.connected;
     let healthy_for =
         connected.map_or(Duration::ZERO, |since| receiver.last_frame.saturating_duration_since(since));
-    SessionEnd { failure, connected: connected.is_some(), healthy_for }
+    let was_silent =
+        receiver.playing.session.last_video_packet_us().is_none() && clock::since(now) >= FRAME_TIMEOUT;
+    SessionEnd { failure, connected: connected.is_some(), healthy_for, was_silent }
 }
 
 struct Receiver<'a> {
@@ -104,6 +124,8 @@ struct Receiver<'a> {
     device: CameraDevice,
     /// How long to wait for the first frame, until that has come. A device may only start its source when it is asked to play.
     first_frame_timeout: Option<Duration>,
+    /// Whether the session has asked for UDP because TCP has stayed silent.
+    is_udp_fallback: bool,
     keyframes: &'a mut KeyframeRequester,
     context: &'a FailureContext,
     events: &'a mpsc::Sender<CameraEvent>,
@@ -389,7 +411,7 @@ impl Receiver<'_> {
             memory.note_transport(
                 &stream.id,
                 &stream.url,
-                udp && self.task.quirks().transport == Transport::Tcp,
+                udp && (self.is_udp_fallback || self.task.quirks().transport == Transport::Tcp),
             );
         }
         self.task.observer.set_video(StreamVideo {

@@ -19,12 +19,14 @@ use super::identity::IdentityWatch;
 use super::multicast::TransportChoice;
 use super::prepare::ROOM_LEASE;
 use super::receive::{FRAME_TIMEOUT, SessionEnd, receive, send_event};
+use super::udp_fallback::UdpFallback;
 use super::{CameraEvent, CameraFailureKind, CameraSessionOptions, DescribedSession, LineFault};
 use crate::onvif::KeyframeRequester;
 use crate::settings::Schedule;
 use crate::settings::defaults::CONNECT_TIMEOUT;
 use crate::source::device::{ConnectionUse, FailedLoginLimit, RoomFor};
 use crate::source::rtsp::Teardowns;
+use crate::source::stream::quirks::Transport;
 
 /// How long to wait for TEARDOWN before a stop or a new attempt. It goes on in the background.
 const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -123,12 +125,16 @@ async fn keep_connected(
     let mut reported: Option<(GapCause, String)> = None;
     let mut keyframes = KeyframeRequester::new();
     let mut transports = TransportChoice::default();
+    let mut udp = UdpFallback::default();
     let mut comeback = Comeback::default();
     let mut is_first = true;
     let mut has_played = false;
     loop {
         let configured = tasks.borrow_and_update().clone();
         let task = transports.next_session(&configured);
+        let may_fall_back = configured.may_change_to_udp() && configured.stream.memory().is_some();
+        let is_udp_fallback = may_fall_back && udp.is_due();
+        let task = if is_udp_fallback { task.with_transport(Transport::Udp) } else { task };
         let context = FailureContext::new(&task.stream.url, task.stream.credentials.is_some());
         let device = task.device();
         device.until_free(ConnectionUse::Session).await;
@@ -141,17 +147,27 @@ async fn keep_connected(
                 None => match connect_to_restarting(&task, &context, teardowns, &mut comeback).await {
                     Ok(playing) => playing,
                     Err(failure) => {
-                        return SessionEnd { failure, connected: false, healthy_for: Duration::ZERO };
+                        return SessionEnd {
+                            failure,
+                            connected: false,
+                            healthy_for: Duration::ZERO,
+                            was_silent: false,
+                        };
                     }
                 },
             };
             let _held = device.track_connection(ConnectionUse::Session);
             let keyframe = keyframes.request(task.onvif());
             let address = playing.address;
-            let ended_by_us = |failure| SessionEnd { failure, connected: true, healthy_for: HEALTHY_AFTER };
+            let ended_by_us = |failure| SessionEnd {
+                failure,
+                connected: true,
+                healthy_for: HEALTHY_AFTER,
+                was_silent: false,
+            };
             tokio::select! {
                 never = identity.ask(&task, address, keyframe) => match never {},
-                ended = receive(playing, (&task, &context), &mut keyframes, events) => ended,
+                ended = receive(playing, (&task, &context), is_udp_fallback, &mut keyframes, events) => ended,
                 () = needs_another_session(tasks, &configured) => ended_by_us(context.reconfigured()),
                 () = device.until_wanted_by_others(ConnectionUse::Session) => ended_by_us(context.gave_way()),
             }
@@ -162,7 +178,18 @@ async fn keep_connected(
             failure: context.panicked(),
             connected: true,
             healthy_for: Duration::ZERO,
+            was_silent: false,
         });
+        if tasks.borrow().can_continue(&configured) {
+            udp.session_ended(ended.delivered(), &task.stream.facts());
+        } else {
+            udp = UdpFallback::default();
+        }
+        // A try of UDP that fails changes neither the reported cause nor the delays, unless it has cost a login.
+        if is_udp_fallback && !ended.connected && ended.failure.problem != CameraFailureKind::LogInRefused {
+            wait_until_closed(teardowns).await;
+            continue;
+        }
         let is_accident = ended.failure != context.reconfigured() && ended.failure != context.gave_way();
         has_played |= ended.connected;
         // A standby that takes over goes by the site's experience.
@@ -215,6 +242,7 @@ async fn keep_connected(
         if reconfigured {
             backoff = CameraBackoff::new(task.seed); // earlier failures were due to the old configuration
             comeback = Comeback::default();
+            udp = UdpFallback::default();
         }
     }
 }
