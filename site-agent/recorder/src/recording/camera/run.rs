@@ -208,6 +208,9 @@ async fn keep_connected(
         } = blame_line(failure, &task);
         task.observer.end_session(&detail, is_accident, unconfirmed_certificate);
         task.observer.set_turned_away(is_turned_away);
+        if problem == CameraFailureKind::NoSession && is_turned_away {
+            teardowns.note_no_session();
+        }
         if lacks_connection {
             device.ask_for_room(RoomFor::Other, ROOM_LEASE);
         }

@@ -1,7 +1,9 @@
 //! Ends a session at the camera when it is dropped here, so that the camera has room for the next one.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 use url::Url;
@@ -20,12 +22,45 @@ pub(super) const TURN_POLL: Duration = Duration::from_millis(20);
 
 /// The ends of one stream's sessions that are under way.
 #[derive(Clone, Default)]
-pub(crate) struct Teardowns(TaskTracker);
+pub(crate) struct Teardowns {
+    tasks: TaskTracker,
+    need: Arc<Mutex<Need>>,
+}
 
 impl Teardowns {
     pub(crate) async fn finished(&self) {
-        self.0.close(); // more can still be added
-        self.0.wait().await;
+        self.tasks.close(); // more can still be added
+        self.tasks.wait().await;
+    }
+
+    /// Records that the camera has no session left.
+    pub(crate) fn note_no_session(&self) {
+        self.need.lock().note_no_session();
+    }
+}
+
+/// What is known about whether a camera keeps the sessions of closed connections.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Need {
+    #[default]
+    Unknown,
+    /// The camera hasn't confirmed the end of the last session.
+    Unconfirmed,
+    /// After that it had no session left. So each end is repeated until it is confirmed, as with [`Teardown::Always`].
+    Proven,
+}
+
+impl Need {
+    fn note_end(&mut self, is_confirmed: bool) {
+        if *self != Self::Proven {
+            *self = if is_confirmed { Self::Unknown } else { Self::Unconfirmed };
+        }
+    }
+
+    fn note_no_session(&mut self) {
+        if *self == Self::Unconfirmed {
+            *self = Self::Proven;
+        }
     }
 }
 
@@ -71,16 +106,20 @@ impl Drop for OpenSession {
         let is_left = self.policy == Teardown::Never || self.has_viewers && self.policy == Teardown::Auto;
         let client = self.client.take().filter(|client| client.session.is_some() && !is_left);
         if let (Some(client), Ok(runtime)) = (client, tokio::runtime::Handle::try_current()) {
-            let ending = tear_down(client, self.url.clone(), self.policy == Teardown::Always);
+            let need = self.teardowns.need.clone();
+            let insists = self.policy == Teardown::Always || *need.lock() == Need::Proven;
+            let ending = tear_down(client, self.url.clone(), insists, need);
             let until_expiry = self.timeout;
-            self.teardowns.0.spawn_on(async move { timeout(until_expiry, ending).await }, &runtime);
+            self.teardowns.tasks.spawn_on(async move { timeout(until_expiry, ending).await }, &runtime);
         }
     }
 }
 
-async fn tear_down(mut client: Client, url: Url, insists: bool) {
+async fn tear_down(mut client: Client, url: Url, insists: bool, need: Arc<Mutex<Need>>) {
     client.route.read_at_once();
-    if matches!(timeout(FIRST_ATTEMPT, attempt(&mut client, &url)).await, Ok(Ok(()))) || !insists {
+    let is_confirmed = matches!(timeout(FIRST_ATTEMPT, attempt(&mut client, &url)).await, Ok(Ok(())));
+    need.lock().note_end(is_confirmed);
+    if is_confirmed || !insists {
         return;
     }
     let mut limits = Backoff::new(FIRST_ATTEMPT, ATTEMPT_MAX);
@@ -124,4 +163,22 @@ async fn attempt(client: &mut Client, url: &Url) -> Result<(), RtspError> {
         break;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_lack_of_sessions_after_an_unconfirmed_end_proves_the_need() {
+        let mut need = Need::default();
+        need.note_end(false);
+        need.note_end(true);
+        need.note_no_session();
+        assert_eq!(need, Need::Unknown, "other clients have the sessions");
+        need.note_end(false);
+        need.note_no_session();
+        need.note_end(true);
+        assert_eq!(need, Need::Proven);
+    }
 }
