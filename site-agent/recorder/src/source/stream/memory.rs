@@ -1,6 +1,7 @@
 //! What a recorder has learnt about its cameras and keeps over a restart. Standbys are told it.
 
 mod devices;
+mod planned_rate;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,16 +14,14 @@ use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use tokio::sync::watch;
 use url::Url;
+use wire::StreamId;
 use wire::camera_tls::Fingerprint;
-use wire::{StreamId, UnixMicros};
 
 use super::address_of;
 use super::identity::DeviceIdentity;
 pub use devices::AcceptError;
 use devices::{KnownDevice, camera_key};
-
-/// A planned rate is lowered only after this long, so that a quiet night doesn't count.
-const RATE_PERIOD: Duration = Duration::from_secs(24 * 3600);
+use planned_rate::PlannedRate;
 
 /// Clones share it. All are equal, since what is learnt is no change of the configuration.
 #[derive(Clone, Default)]
@@ -63,32 +62,6 @@ struct StreamHabits {
     /// The timeout that the device needs, if the configured one is too short for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     timeout_s: Option<u64>,
-}
-
-/// It follows the peaks in few steps, because each step is an entry in the hub's control log.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-struct PlannedRate {
-    bps: u64,
-    /// Since when no measurement has come near it.
-    since: UnixMicros,
-    peak_bps: u64,
-}
-
-impl PlannedRate {
-    fn after(before: Option<Self>, measured_bps: u64, now: UnixMicros) -> Self {
-        let with_margin = |bps: u64| Self { bps: bps.saturating_add(bps / 8), since: now, peak_bps: 0 };
-        let Some(before) = before.filter(|before| measured_bps <= before.bps) else {
-            return with_margin(measured_bps);
-        };
-        // Rounded up, so that a slow rise doesn't write the file at every measurement.
-        let step = (before.bps / 16).max(1);
-        let peak_bps = before.peak_bps.max(measured_bps.next_multiple_of(step));
-        match now.since(before.since) >= RATE_PERIOD || now < before.since {
-            true if peak_bps < before.bps / 3 * 2 => with_margin(peak_bps),
-            true => Self { since: now, peak_bps: 0, ..before },
-            false => Self { peak_bps, ..before },
-        }
-    }
 }
 
 /// What a standby needs to know of a stream, besides its settings.
@@ -209,8 +182,10 @@ impl CameraMemory {
 
     pub(crate) fn note_rate(&self, stream: &StreamId, url: &Url, bps: u64) {
         let now = wire::clock::wall();
-        self.update_habits(stream, url, |habits| {
-            habits.rate = Some(PlannedRate::after(habits.rate, bps, now))
+        self.update(|learnt| {
+            let rate = &mut learnt.streams.entry(stream_key(stream, url)).or_default().rate;
+            let after = PlannedRate::after(*rate, bps, now);
+            rate.replace(after).is_none_or(|before| after.is_worth_saving(before))
         });
     }
 
@@ -304,16 +279,5 @@ mod tests {
         assert!(open().accepts(&main, &url, second) && !open().accepts(&main, &url, first));
         memory.retain(std::iter::empty());
         assert!(open().accepts(&main, &url, third));
-    }
-
-    #[test]
-    fn the_planned_rate_rises_at_once_and_falls_after_a_whole_quiet_day() {
-        let mut rate = None;
-        let mut after = |hours: i64, bps| {
-            rate.insert(PlannedRate::after(rate, bps, UnixMicros(hours * 3_600_000_000))).bps
-        };
-        assert_eq!([after(0, 800), after(1, 890), after(2, 1600)], [900, 900, 1800]);
-        assert_eq!([after(3, 1700), after(20, 100), after(26, 100), after(49, 100)], [1800; 4]);
-        assert_eq!(after(50, 100), 126);
     }
 }
