@@ -140,6 +140,15 @@ pub fn standby_readiness(
     chosen.chain(rest).collect()
 }
 
+/// The smallest stream of all `cameras`, and among equals that of the highest priority. It is recorded even if the plan has room for
+/// none, since only a stream that arrives can show that the plan is wrong.
+pub(super) fn smallest_of_all<'a>(
+    cameras: impl Iterator<Item = (&'a CameraId, &'a CameraSpec)>,
+) -> Option<(CameraId, StreamRole)> {
+    let (camera, spec) = cameras.min_by_key(|(_, spec)| (cheapest(spec).1, Reverse(spec.priority)))?;
+    Some((camera.clone(), cheapest(spec).0))
+}
+
 pub(super) fn cheapest(spec: &CameraSpec) -> (StreamRole, u64) {
     match spec.sub_rate {
         Some(sub) if sub < spec.main_rate => (StreamRole::Sub, sub.0),

@@ -399,6 +399,20 @@ fn a_main_stream_makes_room_for_a_camera_that_answers_late() {
 }
 
 #[test]
+fn one_camera_is_recorded_and_kept_although_the_plan_has_room_for_none() {
+    let mut log = Log::fleet(1);
+    let spec = SiteSpec { uplink: BitsPerSecond(MEGABIT / 2), ..site_spec(1) };
+    log.must(ControlCommand::SetSite { site: site(1), spec });
+    let mut hub = Hub::new(log);
+    hub.activate();
+    let sub = |c| StandbyAction::Record { camera: camera(&site(1), c), stream: StreamRole::Sub };
+    assert_eq!(hub.begin(), [sub(1)]);
+    assert_eq!(hub.runner.refit(Some(BitsPerSecond(1)), &hub.seen), []);
+    assert_eq!(hub.runner.refit(Some(BitsPerSecond(MEGABIT)), &hub.seen), []);
+    assert_eq!(hub.begin(), [sub(2)]);
+}
+
+#[test]
 fn failback_starts_no_cameras_and_releases_single_session_ones() {
     // Were a camera begun now that the site doesn't record, giving back would lose it.
     let mut log = Log::fleet(1);

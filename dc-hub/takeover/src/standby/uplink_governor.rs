@@ -2,6 +2,7 @@
 //!
 //! The planned rate may be unknown, wrong or out of date. When the line is full, the budget goes straight to what has arrived. It grows
 //! again in steps, and more rarely after each step that has failed. Budgets are sums of planned rates, which have a margin.
+//! So if the streams need far less than was planned, the budget grows by that factor at once, until every camera has a stream.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,12 +25,16 @@ const KEEPING_UP: f64 = 0.97;
 /// The share of what has arrived that is used if some main streams stay, and if cameras have to be left out.
 const SHARE_WITH_MAIN_STREAMS: f64 = 0.75;
 const SHARE_FOR_CAMERAS: f64 = 0.9;
+/// A stream's measured rate may be too low for this long after the stream was late.
+const MEASUREMENT_LAGS: Duration = Duration::from_secs(25);
 const GROW_AFTER: Backoff = Backoff::new(Duration::from_secs(20), Duration::from_secs(640));
 
 /// The state of a site's line at one moment.
 pub(super) struct LineSample<'a> {
     pub(super) demand: &'a LineDemand,
     pub(super) deliveries: &'a BTreeMap<CameraId, StreamDelivery>,
+    /// The rates that were last measured of the recorded streams.
+    pub(super) measured_bps: &'a BTreeMap<CameraId, u64>,
     /// The highest budget that may be tried.
     pub(super) ceiling_bps: u64,
     pub(super) round_trip: Duration,
@@ -51,10 +56,21 @@ pub(super) struct UplinkGovernor {
     /// What was used before the last step up, until that step has proved itself.
     before_growth_bps: Option<u64>,
     failed_steps: u32,
+    /// The share of their planned rates that the streams needed when the budget was fitted to them. `None` stands for all of it.
+    fitted_need: Option<f64>,
+    /// Whether the budget has grown because the streams needed less than was planned. Only then may it exceed the ceiling.
+    is_stretched: bool,
 }
 
 /// An open stream, and the share of real time that it has delivered.
 type Measured = (OpenStream, f64);
+
+/// What the open streams that were measured really need, with the same margin as a plan.
+struct Need {
+    bps: u64,
+    /// The share of their planned rates that this is.
+    share: f64,
+}
 
 impl UplinkGovernor {
     pub(super) fn budget_bps(&self) -> Option<u64> {
@@ -70,6 +86,7 @@ impl UplinkGovernor {
             self.reduce(now, line);
         } else {
             self.full = None;
+            self.follow_need(now, line);
             self.grow(now, line);
         }
     }
@@ -94,8 +111,35 @@ impl UplinkGovernor {
         }
         let before_growth = self.before_growth_bps.take();
         self.failed_steps += u32::from(before_growth.is_some());
+        if before_growth.is_none() {
+            self.fitted_need = line.need().map(|need| need.share);
+        }
         self.budget_bps = Some(before_growth.unwrap_or_else(|| carried_bps(all, line.demand.used_bps())));
         self.settled_at = now + SETTLE_TIME + slack;
+    }
+
+    /// Makes room for the cameras that are left out if the streams need at most half of what the budget was fitted to. Takes that room
+    /// back if what really arrives exceeds the ceiling.
+    fn follow_need(&mut self, now: BootInstant, line: &LineSample<'_>) {
+        let Some(need) = line.need() else { return };
+        let budget = self.budget_bps.unwrap_or(line.demand.planned_bps);
+        if self.is_stretched && need.bps > line.ceiling_bps {
+            self.budget_bps = Some(budget.min(line.ceiling_bps));
+            self.fitted_need = None;
+            self.is_stretched = false;
+            return;
+        }
+        let was_late = line.streams().any(|(_, _, delivery)| {
+            delivery.behind_us.is_some_and(|at_us| now.since(BootInstant(at_us)) < MEASUREMENT_LAGS)
+        });
+        let factor = self.fitted_need.unwrap_or(1.0) / need.share;
+        if factor >= 2.0 && budget < line.demand.every_camera_bps && !was_late && !line.is_congested {
+            self.budget_bps = Some(((budget as f64 * factor) as u64).min(line.demand.every_camera_bps));
+            self.fitted_need = Some(need.share);
+            self.is_stretched = true;
+            self.before_growth_bps = Some(line.demand.used_bps());
+            self.calm_since = Some(now);
+        }
     }
 
     fn grow(&mut self, now: BootInstant, line: &LineSample<'_>) {
@@ -126,6 +170,18 @@ impl LineSample<'_> {
             .open
             .iter()
             .filter_map(|(camera, stream)| Some((camera, stream, self.deliveries.get(camera)?)))
+    }
+
+    /// `None` until a stream has been measured.
+    fn need(&self) -> Option<Need> {
+        let mut bps = 0_u64;
+        let mut planned_bps = 0_u64;
+        for (camera, stream) in &self.demand.open {
+            let Some(&measured) = self.measured_bps.get(camera) else { continue };
+            bps = bps.saturating_add(measured).saturating_add(measured / 8);
+            planned_bps = planned_bps.saturating_add(stream.rate_bps);
+        }
+        (bps > 0 && planned_bps > 0).then(|| Need { bps, share: bps as f64 / planned_bps as f64 })
     }
 
     /// A late stream alone may have a wrong clock or a weak radio link. It takes a queue as well, or else, since some lines drop
@@ -185,6 +241,10 @@ mod tests {
         deliveries: BTreeMap<CameraId, StreamDelivery>,
         has_no_queue: bool,
         overloaded: Duration,
+        /// What each camera really sends, if that is measured.
+        real_bps: Option<u64>,
+        /// The operator has set the line's rate, so the plan is the ceiling.
+        is_rate_stated: bool,
     }
 
     impl Shop {
@@ -216,7 +276,11 @@ mod tests {
             for _ in 0..2 * seconds {
                 self.now = self.now + TICK;
                 let demand = self.demand();
-                let share = (mbit * 1.125e6 / demand.used_bps() as f64).min(1.0);
+                let measured = |camera: &CameraId| Some((camera.clone(), self.real_bps?));
+                let measured_bps: BTreeMap<_, _> = demand.open.keys().filter_map(measured).collect();
+                let needed_bps =
+                    self.real_bps.map_or(demand.used_bps(), |bps| bps / 8 * 9 * demand.open.len() as u64);
+                let share = (mbit * 1.125e6 / needed_bps as f64).min(1.0);
                 self.overloaded += TICK * u32::from(share < 1.0);
                 for camera in demand.open.keys() {
                     let delivery = self.deliveries.entry(camera.clone()).or_default();
@@ -226,7 +290,12 @@ mod tests {
                 let sample = LineSample {
                     demand: &demand,
                     deliveries: &self.deliveries,
-                    ceiling_bps: self.planned_bps.max(8 * SUB),
+                    measured_bps: &measured_bps,
+                    ceiling_bps: if self.is_rate_stated {
+                        self.planned_bps
+                    } else {
+                        self.planned_bps.max(8 * SUB)
+                    },
                     round_trip: Duration::ZERO,
                     is_congested: share < 1.0 && !self.has_no_queue,
                     is_void: mbit <= 0.0,
@@ -265,5 +334,22 @@ mod tests {
         assert_eq!([shop.run(1, 3.0), shop.run(5, 10.0), shop.run(30, 0.0)], [(8, 1); 3]);
         shop.has_no_queue = true;
         assert_eq!(shop.run(60, 3.0), (8, 1));
+    }
+
+    #[test]
+    fn cameras_that_send_a_tenth_of_their_plan_all_get_room_at_once_within_a_stated_rate() {
+        let mut shop =
+            Shop { planned_bps: SUB, real_bps: Some(40_000), is_rate_stated: true, ..Shop::default() };
+        assert_eq!([shop.run(1, 20.0), shop.run(600, 20.0)], [(8, 0); 2]);
+        shop.real_bps = Some(400_000);
+        assert_eq!(shop.run(1, 20.0), (1, 0));
+    }
+
+    #[test]
+    fn room_that_the_line_does_not_have_is_given_only_once() {
+        let mut shop =
+            Shop { planned_bps: SUB, real_bps: Some(40_000), is_rate_stated: true, ..Shop::default() };
+        assert_eq!(shop.run(600, 0.1), (1, 0));
+        assert_eq!(shop.overloaded, Duration::from_secs(2));
     }
 }

@@ -8,7 +8,7 @@ use crate::control::{BitsPerSecond, CameraSpec};
 use crate::evidence::CameraProbeResult;
 use crate::ids::CameraId;
 use crate::standby::head_start::Suspicion;
-use crate::standby::streams::{StreamRole, cheapest, select_streams, stream_rate};
+use crate::standby::streams::{StreamRole, cheapest, select_streams, smallest_of_all, stream_rate};
 
 /// A stream that is recorded or has a head start, with its planned rates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,10 @@ impl StandbyRunner {
         }
         let wanted = self.wanted(&open, answering);
         let all = wanted.keys().map(|camera| (camera.clone(), CameraProbeResult::Free)).collect();
-        let selected = BTreeMap::from_iter(select_streams(&wanted, &all, self.budget()).selected);
+        let mut selected = BTreeMap::from_iter(select_streams(&wanted, &all, self.budget()).selected);
+        if selected.is_empty() {
+            selected.extend(smallest_of_all(wanted.iter().filter(|(camera, _)| open.contains_key(*camera))));
+        }
         let mut changes = Vec::new();
         for (camera, stream) in open {
             let role = selected.get(&camera).copied();

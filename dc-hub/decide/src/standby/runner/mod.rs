@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::head_start::{HEARTBEAT_INTERVAL, HeadStart};
-use super::streams::{StreamRole, cheapest, select_streams, stream_rate};
+use super::streams::{StreamRole, cheapest, select_streams, smallest_of_all, stream_rate};
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::control::spec::standby_uplink_budget;
 use crate::control::{
@@ -365,7 +365,8 @@ impl StandbyRunner {
         }
     }
 
-    /// The next camera to record: one with a head start, or else one that fits into the remaining budget.
+    /// The next camera to record: one with a head start, or else one that fits into the remaining budget. A host with
+    /// authority records one camera whatever the budget.
     fn choose_among(
         &self,
         answering: &BTreeMap<CameraId, CameraProbeResult>,
@@ -378,8 +379,14 @@ impl StandbyRunner {
         };
         let open = self.head_start.cameras().find(|(camera, _)| is_wanted(camera));
         let open = open.map(|(camera, stream)| (camera.clone(), stream));
-        let (camera, stream) =
-            open.or_else(|| self.selection(answering, only, self.budget()).into_iter().next())?;
+        let fitting = || self.selection(answering, only, self.budget()).into_iter().next();
+        let is_idle =
+            self.authority.is_some() && self.reserved.streams > 0 && self.recording().next().is_none();
+        let unrecorded = self
+            .cameras
+            .iter()
+            .filter(|(camera, _)| is_idle && is_wanted(camera) && answering.contains_key(*camera));
+        let (camera, stream) = open.or_else(fitting).or_else(|| smallest_of_all(unrecorded))?;
         Some(StandbyAction::Record { camera, stream })
     }
 

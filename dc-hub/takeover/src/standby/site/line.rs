@@ -1,8 +1,10 @@
 //! Fits the streams of one site to its line: tells the governor what the routes and sessions show, and carries out its budget.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use decide::CameraId;
 use decide::control::{BitsPerSecond, ControlState, RecordingLoad, SiteRecord, SiteSpec};
 use decide::standby::LineDemand;
 use recorder::recording::camera::LineState;
@@ -30,6 +32,9 @@ impl SiteTask {
         let now = boot();
         let demand = self.runner.demand(self.routes.answering());
         let deliveries = self.recorders.deliveries();
+        let measure =
+            |camera: &CameraId| Some((camera.clone(), self.recorders.findings(camera).video?.rate_bps?));
+        let measured_bps: BTreeMap<_, _> = demand.open.keys().filter_map(measure).collect();
         // On a full line all probes may fail while frames still arrive.
         let video = deliveries.values().map(|delivery| delivery.video).sum();
         let video_before = std::mem::replace(&mut self.delivered_video, video);
@@ -46,6 +51,7 @@ impl SiteTask {
         let sample = LineSample {
             demand: &demand,
             deliveries: &deliveries,
+            measured_bps: &measured_bps,
             ceiling_bps: ceiling_bps(&demand, site, stated),
             round_trip: self.routes.round_trip(),
             is_congested: self.routes.is_congested()
