@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use recorder::recording::camera::FailedLoginLimit;
-use recorder::recording::virtual_server::{VirtualServer, VirtualServerContext};
+use recorder::recording::virtual_server::{RunRestarts, VirtualServer, VirtualServerContext};
 use recorder::settings::Camera;
 use service::workers::{Task, Worker, Workers};
 use wire::SiteId;
@@ -117,6 +117,7 @@ struct SiteRecorder<'a> {
 impl SiteRecorder<'_> {
     async fn run(self, context: &VirtualServerContext) {
         let (site, stop) = (self.site(), self.worker.stop_token());
+        let mut restarts = RunRestarts::default();
         loop {
             self.show_state();
             if stop.run_until_cancelled(self.until_wanted()).await.is_none() {
@@ -131,15 +132,15 @@ impl SiteRecorder<'_> {
             *self.hosted.run(reason).lock() =
                 Some(Run { origin: server.origin(), statuses: server.statuses() });
             self.show_state();
-            self.record(&mut server).await;
+            self.record(&mut server, &mut restarts).await;
             server.stop().await;
             *self.hosted.run(reason).lock() = None;
             tracing::info!(%site, ?reason, "stopped recording as the standby for another site");
         }
     }
 
-    /// Follows changes of the cameras until none is wanted any more.
-    async fn record(&self, server: &mut VirtualServer) {
+    /// Follows changes of the cameras until none is wanted any more, or the run has to be replaced after a panic.
+    async fn record(&self, server: &mut VirtualServer, restarts: &mut RunRestarts) {
         let (site, stop, mut changes) =
             (self.site(), self.worker.stop_token(), self.hosted.paired.subscribe());
         // A standby has already tested the cameras, which may have used up its login budget.
@@ -162,6 +163,7 @@ impl SiteRecorder<'_> {
             let has_unstarted_stream = server.has_unstarted_stream(&cameras);
             tokio::select! {
                 _ = &mut unwanted => return,
+                () = restarts.until_due(server) => return,
                 _ = changes.changed() => {} // never fails: the sender exists
                 () = self.heartbeats.wait_for_hosting_instructions(site, |order| order.record != may_be_lost) => {}
                 () = tokio::time::sleep(START_RETRY), if has_unstarted_stream => {}

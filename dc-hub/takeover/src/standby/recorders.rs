@@ -17,7 +17,7 @@ use recorder::recording::camera::{
     StreamDelivery,
 };
 use recorder::recording::virtual_server::{
-    HeadStart, StopReason, StreamStatus, StreamStatuses, VirtualServer, VirtualServerContext,
+    HeadStart, RunRestarts, StopReason, StreamStatus, StreamStatuses, VirtualServer, VirtualServerContext,
 };
 use recorder::settings::{Camera, StandbyConfig, Stream};
 use tokio::task::JoinSet;
@@ -50,6 +50,7 @@ pub(super) struct Recorders {
     /// What runs on each camera now; nothing on the others.
     analyses: BTreeMap<String, Analysis>,
     server: Option<VirtualServer>,
+    restarts: RunRestarts,
     beats: u64,
     /// Cameras of the run, including those that were stopped, so that heartbeats mention them.
     cameras: BTreeMap<CameraId, CameraRecording>,
@@ -84,6 +85,7 @@ impl Recorders {
             line: Arc::default(),
             analyses: BTreeMap::new(),
             server: None,
+            restarts: RunRestarts::default(),
             beats: 0,
             cameras: BTreeMap::new(),
             prepared: BTreeMap::new(),
@@ -395,6 +397,15 @@ impl Recorders {
             self.closing.spawn(server.stop());
         }
         while self.closing.try_join_next().is_some() {}
+    }
+
+    /// Ends the run if a stream's recorder has panicked and a restart is due. Returns whether it has.
+    pub(super) fn end_crashed_run(&mut self) -> bool {
+        let is_due = self.server.as_ref().is_some_and(|server| self.restarts.is_due(server));
+        if is_due {
+            self.end_run();
+        }
+        is_due
     }
 
     /// Stops everything. All recordings are committed when this returns.

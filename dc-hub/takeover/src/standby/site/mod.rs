@@ -158,6 +158,7 @@ impl SiteTask {
         let mut links = self.shared.options.gateways.of_site(&self.site);
         links.retain(|link| state.gateway_revocation(&link.certificate).is_none());
         self.routes.set_gateways(&links);
+        self.replace_crashed_run().await;
         let now = boot();
         let is_due = self.recorders.is_recording()
             || self.recorders.has_head_start()
@@ -333,6 +334,18 @@ impl SiteTask {
     fn end_idle_run(&mut self) {
         if self.runner.authority().is_none() && !self.recorders.is_recording() {
             self.recorders.end_run();
+        }
+    }
+
+    /// Records the same streams in a new run, if the present one has to be replaced after a panic.
+    async fn replace_crashed_run(&mut self) {
+        if !self.recorders.end_crashed_run() {
+            return;
+        }
+        let streams: Vec<_> =
+            self.runner.recording().map(|(camera, stream)| (camera.clone(), stream)).collect();
+        for (camera, stream) in streams {
+            self.record(self.accepted.clone(), camera, stream).await;
         }
     }
 

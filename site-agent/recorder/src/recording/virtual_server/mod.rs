@@ -15,6 +15,7 @@ mod inbox;
 mod recorder;
 mod recording;
 mod recover;
+mod restarts;
 mod session;
 mod state_log;
 mod status;
@@ -36,6 +37,7 @@ use crate::source::stream::Stream;
 pub use crate::recording::virtual_server::recorder::StopReason;
 pub use head_start::{HeadStart, HeadStartMemory};
 pub use recover::{recover, recover_standby_runs};
+pub use restarts::RunRestarts;
 pub use status::{StreamStatus, StreamStatuses, state_name};
 
 use crate::recording::virtual_server::recorder::{Recorder, RecorderState};
