@@ -136,6 +136,8 @@ struct RecorderSigns {
     stalled: Vec<CameraId>,
     /// Those that it reported as refused, whatever the reason.
     refused: Vec<CameraId>,
+    /// Those that it reported as recorded.
+    recorded: Vec<CameraId>,
     /// Those of which a device turns any stream away.
     turned_away: Vec<CameraId>,
     /// The cameras to which the standby on another node gets no connection, and when it last said so.
@@ -180,11 +182,13 @@ impl StandbyHost {
         turned_away: &[CameraId],
     ) {
         let refused = heartbeat.cameras.iter().filter(|report| report.state == CameraState::Refused);
+        let recorded = heartbeat.cameras.iter().filter(|report| report.is_recorded());
         if let Some(handle) = self.shared.sites.lock().get_mut(site) {
             handle.signs.send_replace(RecorderSigns {
                 heartbeat: Some((boot(), LostCameras::of(heartbeat))),
                 stalled: handle.stalled.update(boot(), &heartbeat.cameras),
                 refused: refused.map(|report| report.camera.clone()).collect(),
+                recorded: recorded.map(|report| report.camera.clone()).collect(),
                 turned_away: turned_away.to_vec(),
                 ..RecorderSigns::default()
             });

@@ -47,6 +47,8 @@ pub(super) struct Recorders {
     took_over: bool,
     /// The cameras that have refused the site's own recorder, as of its last heartbeat.
     pub(super) refused_at_site: Vec<CameraId>,
+    /// The cameras that it was recording then, whose logins are thus known to have worked.
+    pub(super) recorded_at_site: Vec<CameraId>,
     /// What runs on each camera now; nothing on the others.
     analyses: BTreeMap<String, Analysis>,
     server: Option<VirtualServer>,
@@ -82,6 +84,7 @@ impl Recorders {
             site,
             took_over: false,
             refused_at_site: Vec::new(),
+            recorded_at_site: Vec::new(),
             line: Arc::default(),
             analyses: BTreeMap::new(),
             server: None,
@@ -340,7 +343,9 @@ impl Recorders {
     /// the site has used up its own share.
     pub(super) fn login_budget(&self, accepted: &StandbyConfig, camera: &str) -> FailedLoginLimit {
         let is_refused = self.refused_at_site.iter().any(|refused| refused.local() == camera);
+        let is_proven = self.recorded_at_site.iter().any(|recorded| recorded.local() == camera);
         match self.took_over && accepted.hosts.is_empty() && !is_refused {
+            true if is_proven => FailedLoginLimit::ProvenTakeover,
             true => FailedLoginLimit::Takeover,
             false => FailedLoginLimit::Standby,
         }

@@ -20,6 +20,7 @@ impl SiteTask {
     pub(super) fn make_room_for_site(&mut self, signs: &RecorderSigns) {
         self.routes.handle_heartbeat(&signs.stalled);
         self.recorders.refused_at_site.clone_from(&signs.refused);
+        self.recorders.recorded_at_site.clone_from(&signs.recorded);
         // With authority, this host's recording is the one that counts. The quorum hands such cameras over one by one.
         let asker = if self.runner.authority().is_some() { RoomFor::Other } else { RoomFor::SiteRecorder };
         self.ask_for_room(&signs.turned_away, asker, HEARTBEAT_OVERDUE);

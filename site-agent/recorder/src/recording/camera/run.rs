@@ -24,7 +24,7 @@ use super::{CameraEvent, CameraFailureKind, CameraSessionOptions, DescribedSessi
 use crate::onvif::KeyframeRequester;
 use crate::settings::Schedule;
 use crate::settings::defaults::CONNECT_TIMEOUT;
-use crate::source::device::{ConnectionUse, FailedLoginLimit, RoomFor};
+use crate::source::device::{ConnectionUse, RoomFor};
 use crate::source::rtsp::Teardowns;
 use crate::source::stream::quirks::Transport;
 
@@ -193,7 +193,7 @@ async fn keep_connected(
         let is_accident = ended.failure != context.reconfigured() && ended.failure != context.gave_way();
         has_played |= ended.connected;
         // A standby that takes over goes by the site's experience.
-        let is_proven = has_played || task.devices.budget() == FailedLoginLimit::Takeover;
+        let is_proven = has_played || task.devices.budget().is_takeover();
         let failure = if is_proven { ended.failure } else { ended.failure.of_unproven_stream() };
         let Failure {
             cause,

@@ -176,6 +176,7 @@ impl LoginAttempt {
         let has_changed = if matches!(status, 401 | 403) {
             let refused = Refused {
                 channel: self.keys.channel,
+                budget: self.budget,
                 is_forbidden: status == 403,
                 is_device_playing: self.device.has(ConnectionUse::Session),
             };

@@ -7,6 +7,9 @@
 //!
 //! An NVR also refuses a channel to which the user has no right. That must stop no other channel, so each channel has a
 //! budget of its own, and only refusals that may be about the password use up the device's.
+//!
+//! Some devices refuse a right password while they are full, which uses up a standby's budget long before it is needed. So a takeover
+//! has two logins in reserve for the cameras that the site's recorder had.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -26,6 +29,10 @@ const RETRY_SOON_AFTER: Duration = Duration::from_secs(120);
 const CHANNEL_FAILURES_MAX: u32 = 3;
 /// An accepted password counts as right for this long, which is the time between two keep-alives with a margin.
 const ACCEPTED_FOR: Duration = Duration::from_secs(60);
+/// So many logins of a takeover may fail, whatever was refused before, if the password is known to have worked for the site.
+const RESERVE_LOGINS: u32 = 2;
+/// The last of them waits until a full device has dropped the dead recorder's sessions, which usually takes 60 s.
+const SESSIONS_EXPIRE_AFTER: Duration = Duration::from_secs(65);
 /// More channels than this are not remembered as working.
 const CHANNELS_MAX: usize = 1024;
 
@@ -39,6 +46,8 @@ pub enum FailedLoginLimit {
     /// The limit of a standby that has taken over. It is higher than `Standby`: the trials may have used that budget up, but the
     /// camera may have been fixed since.
     Takeover,
+    /// The same for a camera that the site's recorder was recording when it was last heard. It may also use the logins in reserve.
+    ProvenTakeover,
     /// The limit for trying a password that somebody has just entered, and for replaying a card.
     Trial,
 }
@@ -47,8 +56,12 @@ impl FailedLoginLimit {
     pub(super) fn failures_max(self) -> u32 {
         match self {
             Self::Standby | Self::Trial => 1,
-            Self::Site | Self::Takeover => 2,
+            Self::Site | Self::Takeover | Self::ProvenTakeover => 2,
         }
+    }
+
+    pub(crate) fn is_takeover(self) -> bool {
+        matches!(self, Self::Takeover | Self::ProvenTakeover)
     }
 }
 
@@ -63,6 +76,10 @@ pub(super) struct PasswordUse {
     is_only_forbidden: bool,
     /// Whether the device has refused the password in a running session. No session sends it again until a new session has logged in.
     pub(super) is_withheld_in_sessions: bool,
+    /// The logins that a takeover has in reserve. Only a refusal before it provides them, so a restart of the process adds none.
+    reserve: u32,
+    /// When such a takeover was last refused.
+    reserve_used_at: Option<UnixMicros>,
 }
 
 /// The saved records of a password at a device, and of one of its channels.
@@ -76,6 +93,8 @@ pub(super) struct Refusals {
 #[derive(Clone, Copy)]
 pub(super) struct Refused {
     pub(super) channel: LoginKey,
+    /// The limit under which the login was tried.
+    pub(super) budget: FailedLoginLimit,
     /// Whether the status was 403 rather than 401.
     pub(super) is_forbidden: bool,
     /// Whether other sessions at the device go on.
@@ -116,7 +135,27 @@ impl PasswordUse {
         let has_password_budget = password.failures < failures_max
             || has_waited(password, long_wait, now)
             || (is_untried && has_chance);
-        has_channel_budget && has_password_budget
+        (has_channel_budget && has_password_budget)
+            || (budget == FailedLoginLimit::ProvenTakeover && self.has_reserve(now))
+    }
+
+    fn has_reserve(&self, now: UnixMicros) -> bool {
+        self.reserve == RESERVE_LOGINS
+            || (self.reserve > 0 && self.is_reserve_unused_for(SESSIONS_EXPIRE_AFTER, now))
+    }
+
+    fn is_reserve_unused_for(&self, wait: Duration, now: UnixMicros) -> bool {
+        self.reserve_used_at.is_none_or(|used| now.since(used) >= wait)
+    }
+
+    /// Takes a takeover's refused login from the reserve, or fills the reserve after a standby's. It is filled at most once an hour.
+    fn count_in_reserve(&mut self, budget: FailedLoginLimit, at: UnixMicros) {
+        if budget == FailedLoginLimit::ProvenTakeover {
+            self.reserve = self.reserve.saturating_sub(1);
+            self.reserve_used_at = Some(at);
+        } else if budget == FailedLoginLimit::Standby && self.is_reserve_unused_for(RETRY_UNKNOWN_AFTER, at) {
+            self.reserve = RESERVE_LOGINS;
+        }
     }
 
     /// Records an accepted login, which clears the failures of the password and of the channel.
@@ -135,6 +174,7 @@ impl PasswordUse {
     /// same moment, on the monotonic clock and on the wall clock.
     pub(super) fn refuse(&mut self, refusals: &mut Refusals, refused: Refused, now: Instant, at: UnixMicros) {
         let Refusals { password, channel } = refusals;
+        self.count_in_reserve(refused.budget, at);
         let has_worked = self.channels.contains(&refused.channel);
         let is_just_accepted =
             self.accepted_at.is_some_and(|accepted| now.saturating_duration_since(accepted) < ACCEPTED_FOR);
@@ -183,8 +223,9 @@ mod tests {
 
     use super::*;
 
-    /// A site's recorder at one device.
+    /// A site's recorder at one device, or with another budget its standby.
     struct Site {
+        budget: FailedLoginLimit,
         usage: PasswordUse,
         password: LoginRecord,
         channels: BTreeMap<LoginKey, LoginRecord>,
@@ -197,6 +238,7 @@ mod tests {
     impl Site {
         fn new() -> Self {
             Self {
+                budget: FailedLoginLimit::Site,
                 usage: PasswordUse::default(),
                 password: LoginRecord::default(),
                 channels: BTreeMap::new(),
@@ -218,15 +260,19 @@ mod tests {
             let at = UnixMicros(0) + Duration::from_secs(self.second);
             let known = self.channels.get(&channel).copied().unwrap_or_default();
             let mut refusals = Refusals { password: self.password, channel: known };
-            if !self.usage.may_log_in(refusals, FailedLoginLimit::Site, at) {
+            if !self.usage.may_log_in(refusals, self.budget, at) {
                 return false;
             }
             if status == 200 {
                 self.usage.accept(&mut refusals, channel, now);
                 self.is_playing = true;
             } else {
-                let refused =
-                    Refused { channel, is_forbidden: status == 403, is_device_playing: self.is_playing };
+                let refused = Refused {
+                    channel,
+                    budget: self.budget,
+                    is_forbidden: status == 403,
+                    is_device_playing: self.is_playing,
+                };
                 self.usage.refuse(&mut refusals, refused, now, at);
                 self.refused += 1;
             }
@@ -298,5 +344,33 @@ mod tests {
             site.log_in(2, 401);
         }
         assert_eq!(site.connect(&[2, 1], |channel| if channel == 1 { 200 } else { 401 }), 1);
+    }
+
+    /// A standby whose trials a full device has refused three times, and that takes over ten seconds after the last.
+    fn after_refused_trials(budget: FailedLoginLimit) -> Site {
+        let mut standby = Site { budget: FailedLoginLimit::Standby, ..Site::new() };
+        for second in [1, 4000, 8000] {
+            standby.second = second;
+            standby.connect(&[1, 2], |_| 401);
+        }
+        assert_eq!(standby.refused, 3);
+        Site { budget, second: 8010, refused: 0, ..standby }
+    }
+
+    #[test]
+    fn refused_trials_do_not_keep_a_takeover_from_the_cameras_that_the_site_had() {
+        assert_eq!(after_refused_trials(FailedLoginLimit::ProvenTakeover).connect(&[1, 2], |_| 200), 2);
+        assert_eq!(after_refused_trials(FailedLoginLimit::Takeover).connect(&[1, 2], |_| 200), 0);
+    }
+
+    #[test]
+    fn a_takeover_tries_once_more_when_the_dead_sessions_have_expired_and_then_rarely() {
+        let mut standby = after_refused_trials(FailedLoginLimit::ProvenTakeover);
+        let refused = [8010, 8074, 8075, 8200, 11_000].map(|second| {
+            standby.second = second;
+            standby.connect(&[1, 2], |_| 401);
+            standby.refused
+        });
+        assert_eq!(refused, [1, 1, 2, 2, 2]);
     }
 }
