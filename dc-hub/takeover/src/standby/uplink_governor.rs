@@ -56,6 +56,8 @@ pub(super) struct UplinkGovernor {
     /// What was used before the last step up, until that step has proved itself.
     before_growth_bps: Option<u64>,
     failed_steps: u32,
+    /// What was used when the line was last found full.
+    too_much_bps: u64,
     /// The share of their planned rates that the streams needed when the budget was fitted to them. `None` stands for all of it.
     fitted_need: Option<f64>,
     /// Whether the budget has grown because the streams needed less than was planned. Only then may it exceed the ceiling.
@@ -109,6 +111,7 @@ impl UplinkGovernor {
         if delivered_share(&late) >= KEEPING_UP {
             return;
         }
+        self.too_much_bps = line.demand.used_bps();
         let before_growth = self.before_growth_bps.take();
         self.failed_steps += u32::from(before_growth.is_some());
         if before_growth.is_none() {
@@ -148,11 +151,13 @@ impl UplinkGovernor {
         if calm_for >= GROW_AFTER.after(0) && !line.is_congested && self.before_growth_bps.take().is_some() {
             self.failed_steps = 0;
         }
-        if calm_for < GROW_AFTER.after(self.failed_steps) || line.is_congested {
-            return;
-        }
         let used = line.demand.used_bps();
         let Some(step) = line.demand.next_step_bps else { return };
+        // That a larger step has failed says nothing about a small camera that is left out.
+        let is_untried = used < line.demand.every_camera_bps && used.saturating_add(step) < self.too_much_bps;
+        if calm_for < GROW_AFTER.after(if is_untried { 0 } else { self.failed_steps }) || line.is_congested {
+            return;
+        }
         let next = used.saturating_add(step.max(used / 2)).min(line.ceiling_bps);
         if next > self.budget_bps.unwrap_or(line.demand.planned_bps) {
             // After a failure only the smallest step is tried.
@@ -326,6 +331,13 @@ mod tests {
     fn a_plan_that_is_too_low_is_exceeded_up_to_the_ceiling() {
         let mut shop = Shop { planned_bps: 2_400_000, ..Shop::default() };
         assert_eq!([shop.run(5, 20.0), shop.run(600, 20.0)], [(5, 0), (8, 0)]);
+    }
+
+    #[test]
+    fn one_more_camera_does_not_wait_for_a_larger_step_that_has_failed() {
+        // The line carries five cameras. Six are tried at second 20.5, and the line is calm again from 25.5.
+        let mut shop = Shop { planned_bps: 4 * SUB, ..Shop::default() };
+        assert_eq!([shop.run(21, 2.1), shop.run(24, 2.1), shop.run(1, 2.1)], [(6, 0), (4, 0), (5, 0)]);
     }
 
     #[test]
