@@ -16,6 +16,7 @@ mod footage_checks;
 pub(crate) mod node_status;
 mod nodes;
 mod other_nodes;
+mod returning_sites;
 pub mod routes;
 mod support;
 pub(crate) mod topics;

@@ -37,6 +37,7 @@ use takeover::standby::HeadStarts;
 use wire::SiteId;
 
 use super::footage_checks::FootageChecks;
+use super::returning_sites::{is_returning, without_early_blame};
 use crate::ingest::downlink::{Downlink, ForwardingHosts};
 use crate::overview::{self, HubView, SitesOverview};
 
@@ -83,6 +84,7 @@ impl NodeStatus {
         let removed: BTreeMap<_, _> = removed.collect();
         let protections = protections.iter().filter(|(camera, _)| !removed.contains_key(camera.site()));
         let doubted = self.sites_in_doubt(&links);
+        let returning = self.returning_sites(&links);
         let gateways = state.sites().keys().map(|site| (site, self.quorum.gateway_statuses(&state, site)));
         let policies = |site: &SiteId| {
             let delayed = self.hub.delayed_policies(site).into_iter();
@@ -149,7 +151,8 @@ impl NodeStatus {
             standby_cameras: protections
                 .map(|(camera, known)| {
                     let known = known.clone().excused(doubted.contains(camera.site()));
-                    (camera.to_string(), self.quorum.describe_protection(&state, camera, &known))
+                    let described = self.quorum.describe_protection(&state, camera, &known);
+                    (camera.to_string(), without_early_blame(described, returning.contains(camera.site())))
                 })
                 .chain(self.quorum.cameras_without_possible_standby(&state))
                 .collect(),
@@ -210,6 +213,16 @@ impl NodeStatus {
             .filter(|(_, link)| is_sure || (is_late && was_down(link)))
             .map(|(site, _)| site.to_string())
             .collect()
+    }
+
+    /// The sites whose lines have just returned, by the heartbeats that this node hears itself.
+    fn returning_sites(&self, links: &BTreeMap<SiteId, SiteLink>) -> BTreeSet<String> {
+        let now = wire::clock::wall();
+        let returning = self.downlink.sites.heard(|site, state| {
+            let connected_since = links.get(site).filter(|link| link.connected).map(|link| link.since_us);
+            is_returning(connected_since, state.last_beat_us, now)
+        });
+        returning.keys().map(ToString::to_string).collect()
     }
 
     /// What every node shows of this one.
