@@ -3,15 +3,15 @@
 //! The parts of each stream's open segment are kept, so that a new subscriber starts with the header and
 //! the latest keyframe, even if that is in an earlier segment. A stream can have two recorders at the same time (its own and a standby), each with
 //! its own open segment. Queues are limited: a slow subscriber loses parts and receives an error
-//! ([`RecvError::Lagged`]), but recording never waits. Fragments before the latest keyframe leave the memory
-//! if they can be read from the segment's file. A viewer never starts with fragments from before a silence of
+//! ([`RecvError::Lagged`]), but recording never waits. Fragments that can be read from their segment's file leave the
+//! memory at the next keyframe, or sooner if keyframes are rare. A viewer never starts with fragments from before a silence of
 //! their recorder, since they are no longer live, and not every viewer may see the past.
 //!
 //! At a hub, the memory for open segments is limited ([`LiveSegments::bounded`]). If it is exceeded, the site that
 //! uses the most loses its longest open segment, and new viewers of that stream have to wait for the next
 //! one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -39,6 +39,10 @@ const FRAGMENT_MAX: Duration = Duration::from_secs(10);
 const OPEN_BYTES_MAX: usize = 64 << 20;
 /// The fragments since a keyframe outlast their segment if they cover this much time, since the next segment may continue them.
 const LEAD_IN_MIN: Duration = Duration::from_secs(media::KEYFRAME_PATIENCE.as_secs() / 2);
+/// If a keyframe is older than this, new viewers read it and what follows from the disk. So with usual cameras they need no disk.
+const GROUP_IN_MEMORY_MAX: Duration = Duration::from_secs(10);
+/// A new viewer waits this long for the disk, and then for the next keyframe.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of recorders per stream. There are two while a standby is active, and more after restarts.
 const RECORDERS_MAX: usize = 8;
 
@@ -73,9 +77,15 @@ pub struct KeptPart {
     /// Without `data` if it has left the memory.
     part: Arc<LivePart>,
     written: Option<WrittenPart>,
+    /// The length of its data, wherever that is.
+    bytes: usize,
 }
 
 impl KeptPart {
+    fn new(part: Arc<LivePart>, written: Option<WrittenPart>) -> Self {
+        Self { bytes: part.data.len(), part, written }
+    }
+
     /// Its `data` may be missing.
     pub fn description(&self) -> &LivePart {
         &self.part
@@ -100,6 +110,23 @@ impl KeptPart {
             self.part = Arc::new(LivePart { data: Bytes::new(), ..LivePart::clone(&self.part) });
         }
     }
+}
+
+/// Returns the parts with their data. If a recorder's fragments can't all be read in time, only its header is returned, since
+/// the others couldn't be decoded.
+pub async fn load_for_viewer(kept: Vec<KeptPart>) -> Vec<Arc<LivePart>> {
+    let mut loaded = Vec::from_iter(kept.iter().map(KeptPart::in_memory));
+    if loaded.iter().any(Option::is_none) {
+        let wanted = kept.clone();
+        let reading =
+            tokio::task::spawn_blocking(move || Vec::from_iter(wanted.into_iter().map(KeptPart::load)));
+        if let Ok(Ok(read)) = tokio::time::timeout(LOAD_TIMEOUT, reading).await {
+            loaded = read;
+        }
+    }
+    let missing = kept.iter().zip(&loaded).filter(|(_, part)| part.is_none());
+    let incomplete = BTreeSet::from_iter(missing.map(|(kept, _)| &kept.part.ledger));
+    loaded.into_iter().flatten().filter(|part| part.part == 0 || !incomplete.contains(&part.ledger)).collect()
 }
 
 #[derive(Debug)]
@@ -127,7 +154,7 @@ struct Open {
 #[derive(Debug)]
 struct LeadIn {
     header: Bytes,
-    fragments: Vec<Arc<LivePart>>,
+    fragments: Vec<KeptPart>,
     bytes: usize,
 }
 
@@ -174,7 +201,7 @@ impl LiveSegments {
         let part = Arc::new(part);
         let mut feeds = self.open.lock();
         let feed = feeds.change((part.site.clone(), part.ledger.stream.clone()), |feed| {
-            feed.take(KeptPart { part: part.clone(), written })
+            feed.take(KeptPart::new(part.clone(), written))
         });
         let _ = feed.followers.send(part.clone()); // there may be no subscribers
         feeds.make_room();
@@ -205,7 +232,7 @@ impl LiveSegments {
         &self,
         site: &SiteId,
         stream: &StreamId,
-    ) -> (Vec<Arc<LivePart>>, broadcast::Receiver<Arc<LivePart>>) {
+    ) -> (Vec<KeptPart>, broadcast::Receiver<Arc<LivePart>>) {
         let mut feeds = self.open.lock();
         let feed = feeds.of.entry((site.clone(), stream.clone())).or_insert_with(Feed::new);
         let newest = feed.open.last().map(|open| open.for_viewers(wire::clock::now())).unwrap_or_default();
@@ -224,8 +251,8 @@ impl LiveSegments {
     }
 
     /// Of each of a stream's open segments at least what a viewer needs: the header, and all from the latest keyframe on, as far
-    /// as it came after the recorder's last silence.
-    pub fn open(&self, site: &SiteId, stream: &StreamId) -> Vec<Arc<LivePart>> {
+    /// as it came after the recorder's last silence. Only headers are sure to have their data; see [`load_for_viewer`].
+    pub fn open(&self, site: &SiteId, stream: &StreamId) -> Vec<KeptPart> {
         let feeds = self.open.lock();
         let open = feeds.of.get(&(site.clone(), stream.clone())).into_iter().flat_map(|feed| &feed.open);
         open.flat_map(|open| open.for_viewers(wire::clock::now())).collect()
@@ -275,16 +302,17 @@ impl Open {
 
     /// Forgets the segment's parts, except those that belong to the next one's lead-in.
     fn close(&mut self) {
-        let mut parts = std::mem::take(&mut self.parts).into_iter().filter_map(|kept| kept.in_memory());
+        let mut parts = std::mem::take(&mut self.parts).into_iter();
         self.bytes = 0;
         let Some(header) = parts.next() else { return };
         let mut fragments = self.lead_in.take().map(|lead_in| lead_in.fragments).unwrap_or_default();
         fragments.extend(parts);
-        fragments.drain(..fragments.iter().rposition(|part| part.key).unwrap_or(fragments.len()));
-        let length = fragments.first().zip(fragments.last()).map(|(first, last)| last.end.since(first.start));
-        if header.part == 0 && length >= Some(LEAD_IN_MIN) {
-            let bytes = fragments.iter().map(|part| part.data.len()).sum();
-            self.lead_in = Some(LeadIn { header: header.data.clone(), fragments, bytes });
+        fragments.drain(..fragments.iter().rposition(|kept| kept.part.key).unwrap_or(fragments.len()));
+        let ends = fragments.first().zip(fragments.last());
+        let length = ends.map(|(first, last)| last.part.end.since(first.part.start));
+        if header.part.part == 0 && length >= Some(LEAD_IN_MIN) {
+            let bytes = fragments.iter().map(|kept| kept.bytes).sum();
+            self.lead_in = Some(LeadIn { header: header.part.data.clone(), fragments, bytes });
         }
     }
 
@@ -295,25 +323,46 @@ impl Open {
         self.lead_in.filter(|lead_in| is_next && lead_in.header == first.data)
     }
 
-    /// The header, and the fragments in memory that lead up to `now` without a silence.
-    fn for_viewers(&self, now: Instant) -> Vec<Arc<LivePart>> {
+    /// The lead-in, and then the segment's own parts.
+    fn all_parts(&self) -> impl DoubleEndedIterator<Item = &KeptPart> {
+        self.lead_in.iter().flat_map(|lead_in| &lead_in.fragments).chain(&self.parts)
+    }
+
+    /// Whether the latest keyframe is too old to stay in memory.
+    fn is_group_long(&self, now: Instant) -> bool {
+        let first = self.all_parts().rfind(|kept| kept.part.key).or(self.parts.first());
+        first.is_some_and(|first| now > first.part.since + GROUP_IN_MEMORY_MAX)
+    }
+
+    fn leave_memory(&mut self) {
+        let lead_in = self.lead_in.iter_mut().flat_map(|lead_in| &mut lead_in.fragments);
+        lead_in.chain(&mut self.parts).for_each(KeptPart::leave_memory);
+    }
+
+    /// The header, and the fragments that lead up to `now` without a silence. Before the latest keyframe, only those in memory
+    /// count.
+    fn for_viewers(&self, now: Instant) -> Vec<KeptPart> {
         if self.parts.is_empty() {
             return Vec::new();
         }
-        let lead_in = self.lead_in.as_ref().map_or(&[][..], |lead_in| &lead_in.fragments);
-        let parts = || lead_in.iter().map(|part| &**part).chain(self.parts.iter().map(KeptPart::description));
+        let parts = || self.all_parts().map(KeptPart::description);
         let lengths = parts().filter(|part| part.part > 0).map(|part| part.end.since(part.start));
         // At a site, a part is dated by its first frame, and the next one is there only after its last.
         let patience = lengths.max().unwrap_or_default().min(FRAGMENT_MAX) * 2 + SILENT_AFTER;
         let mut next = now;
         let is_live = |part: &&LivePart| std::mem::replace(&mut next, part.since) <= part.since + patience;
         let first_live = parts().count() - parts().rev().take_while(is_live).count();
-        let all = lead_in.iter().cloned().map(Some).chain(self.parts.iter().map(KeptPart::in_memory));
-        let wanted =
-            all.enumerate().filter_map(|(at, part)| part.filter(|part| at >= first_live || part.part == 0));
-        let mut wanted = Vec::from_iter(wanted);
+        let keyframes = parts().enumerate().skip(first_live).filter(|(_, part)| part.key);
+        let latest_key = keyframes.map(|(at, _)| at).max();
+        let is_wanted = |at: usize, kept: &KeptPart| {
+            kept.part.part == 0
+                || latest_key.is_some_and(|key| at >= key)
+                || (at >= first_live && kept.in_memory().is_some())
+        };
+        let wanted = self.all_parts().enumerate().filter(|(at, kept)| is_wanted(*at, kept));
+        let mut wanted = Vec::from_iter(wanted.map(|(_, kept)| kept.clone()));
         // The header comes before the lead-in, for which it is valid too.
-        wanted.sort_by_key(|part| part.part > 0);
+        wanted.sort_by_key(|kept| kept.part.part > 0);
         wanted
     }
 
@@ -361,8 +410,8 @@ impl Feed {
         if part.key || open.kept() > OPEN_BYTES_MAX {
             open.lead_in = None;
         }
-        if part.key {
-            open.parts.iter_mut().for_each(KeptPart::leave_memory);
+        if part.key || open.is_group_long(now) {
+            open.leave_memory();
         }
         if !open.dropped {
             open.parts.push(kept);
@@ -426,7 +475,7 @@ mod tests {
             live.publish_written(LivePart { part: number, key, data, ..one.clone() }, written);
         }
         let in_memory: Vec<_> =
-            live.open(&one.site, &one.ledger.stream).iter().map(|part| part.part).collect();
+            live.open(&one.site, &one.ledger.stream).iter().map(|kept| kept.part.part).collect();
         assert_eq!(in_memory, [0, 2, 3, 4]);
         let loaded: Vec<_> =
             live.tap().0.into_iter().map(|kept| kept.load().unwrap().data.to_vec()).collect();
@@ -441,9 +490,9 @@ mod tests {
         let mut given_after = |number: u32, heard_s: u64, now_s: u64| {
             let since = start + Duration::from_secs(heard_s);
             let part = LivePart { part: number, end: UnixMicros(1_000_000), since, ..first.clone() };
-            feed.take(KeptPart { part: Arc::new(part), written: None });
+            feed.take(KeptPart::new(Arc::new(part), None));
             let given = feed.open[0].for_viewers(start + Duration::from_secs(now_s));
-            Vec::from_iter(given.iter().map(|part| part.part))
+            Vec::from_iter(given.iter().map(|kept| kept.part.part))
         };
         assert_eq!(given_after(0, 0, 0), [0]);
         assert_eq!(given_after(1, 1, 4), [0, 1], "a hiccup is no silence");
@@ -461,7 +510,9 @@ mod tests {
         };
         let given = || {
             Vec::from_iter(
-                live.open(&one.site, &one.ledger.stream).iter().map(|part| (part.segment.0, part.part)),
+                live.open(&one.site, &one.ledger.stream)
+                    .iter()
+                    .map(|kept| (kept.part.segment.0, kept.part.part)),
             )
         };
         for segment in 0..3 {
@@ -477,6 +528,58 @@ mod tests {
         publish(2, 2, true);
         assert_eq!(given(), [(2, 0), (2, 1), (2, 2)]);
         assert_eq!(live.open.lock().kept_by_all, 30);
+    }
+
+    /// Records one group of pictures, in fragments of a second that end now, and in segments of 30 fragments. The nth fragment
+    /// consists of the byte n.
+    fn record_group(live: &LiveSegments, dir: &std::path::Path, seconds: u8) -> Vec<std::path::PathBuf> {
+        let one = part("shop-1", "till-1/main", 0, 10);
+        let numbers = Vec::from_iter(0..seconds);
+        let record_segment = |(segment, numbers): (u64, &[u8])| {
+            let segment = SegmentNumber(segment);
+            let mut file = crate::OpenSegment::create(dir, &one.ledger, segment).unwrap();
+            let at = |number: u8| LivePart {
+                segment,
+                key: false,
+                start: UnixMicros(i64::from(number) * 1_000_000),
+                end: UnixMicros(i64::from(number + 1) * 1_000_000),
+                since: one.since - Duration::from_secs((seconds - number).into()),
+                ..one.clone()
+            };
+            let fragments = (1..).zip(numbers).map(|(part, &number)| LivePart {
+                part,
+                key: number == 0,
+                data: vec![number].into(),
+                ..at(number)
+            });
+            for part in std::iter::once(at(numbers[0])).chain(fragments) {
+                file.append(&part.data).unwrap();
+                live.publish_written(part, Some(file.last_part()));
+            }
+            file.close()
+        };
+        (0..).zip(numbers.chunks(30)).map(record_segment).collect()
+    }
+
+    #[tokio::test]
+    async fn a_long_group_leaves_the_memory_and_a_viewer_reads_it_from_its_files() {
+        let one = part("shop-1", "till-1/main", 0, 10);
+        // Seconds, fragments in memory, and fragments that a viewer gets once the first file can't be read.
+        for (seconds, in_memory, without_disk) in [(11, 11, 11), (12, 1, 0), (42, 1, 0)] {
+            let dir = tempfile::tempdir().unwrap();
+            let live = LiveSegments::default();
+            let files = record_group(&live, dir.path(), seconds);
+            let open = live.open(&one.site, &one.ledger.stream);
+            assert_eq!(open[1..].iter().filter_map(KeptPart::in_memory).count(), in_memory);
+
+            let loaded = load_for_viewer(open.clone()).await;
+            assert_eq!(loaded[0].data, one.data);
+            let fragments = Vec::from_iter(loaded[1..].iter().flat_map(|part| part.data.to_vec()));
+            assert_eq!(fragments, Vec::from_iter(0..seconds));
+
+            std::fs::write(&files[0], b"").unwrap();
+            assert_eq!(load_for_viewer(open).await.len(), 1 + without_disk);
+        }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use archive::live::{LivePart, LiveSegments, RecvError};
+use archive::live::{KeptPart, LivePart, LiveSegments, RecvError};
 use media::VideoTrack;
 use media::read::{Header, ParsedFragment, parse_fragment};
 use tokio::sync::broadcast;
@@ -56,10 +56,9 @@ impl Source {
         }
         if self.track.as_ref().is_none_or(|(segment, _)| *segment != part.segment) {
             let open = self.live.open(&part.site, &part.ledger.stream);
-            let is_header = |kept: &&Arc<LivePart>| {
-                (&kept.ledger, kept.segment, kept.part) == (&part.ledger, part.segment, 0)
-            };
-            self.track = track_of(open.iter().find(is_header)?);
+            let is_header =
+                |kept: &&LivePart| (&kept.ledger, kept.segment, kept.part) == (&part.ledger, part.segment, 0);
+            self.track = track_of(open.iter().map(KeptPart::description).find(is_header)?);
         }
         let track = self.track.clone()?.1;
         let ParsedFragment { info, video: samples, .. } = parse_fragment(&part.data).ok()?;

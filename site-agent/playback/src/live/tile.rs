@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::live::{LiveEvent, LiveFallback, Preferences, Recorder, TileId};
-use archive::live::LivePart;
+use archive::live::{KeptPart, LivePart, load_for_viewer};
 use archive::previews::PreviewSubscription;
 use bytes::Bytes;
 use futures::StreamExt;
@@ -136,7 +136,8 @@ impl<O: Outages> Tile<O> {
         let mut parts = SelectAll::new();
         for stream in &camera.streams {
             parts.push(BroadcastStream::new(live.follow(&camera.site, stream).1));
-            live.open(&camera.site, stream).iter().for_each(|part| self.observe(part, part.since));
+            let open = live.open(&camera.site, stream);
+            open.iter().map(KeptPart::description).for_each(|part| self.observe(part, part.since));
         }
         while !self.viewer.is_closed() {
             self.choose_source().await;
@@ -267,7 +268,8 @@ impl<O: Outages> Tile<O> {
 
         let previews = self.footage.live.previews(&self.camera.site).subscribe(&source.ledger);
         let mut open = self.footage.live.open(&self.camera.site, &source.ledger.stream);
-        open.retain(|part| part.ledger == source.ledger);
+        open.retain(|kept| kept.description().ledger == source.ledger);
+        let open = load_for_viewer(open).await;
         let keyframe = open.iter().rposition(|part| part.key).unwrap_or(open.len());
         let (ledger, mut mp4) = (source.ledger.clone(), vec![init_segment(&source.track, None)]);
         self.shown = Some(ActiveSource {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::live::Recorder;
-use archive::live::{LivePart, RecvError};
+use archive::live::{KeptPart, LivePart, RecvError, load_for_viewer};
 use archive::previews::PreviewSubscription;
 use bytes::Bytes;
 use tokio::sync::broadcast::Receiver;
@@ -51,12 +51,12 @@ impl Viewer {
         let others_send = || {
             let now = wire::clock::now();
             let open = footage.live.open(&site, &stream);
-            open.iter().any(|part| {
+            open.iter().map(KeptPart::description).any(|part| {
                 !is_partners(part) && now < part.since + part.end.since(part.start) + SILENT_AFTER
             })
         };
         let takes_partner = recorder.map_or_else(|| !others_send(), |recorder| recorder == Recorder::Partner);
-        let is_wanted = |part: &Arc<LivePart>| match recorder {
+        let is_wanted = |part: &LivePart| match recorder {
             Some(recorder) => recorder == footage.recorder(&part.ledger),
             None => takes_partner || !is_partners(part),
         };
@@ -64,12 +64,13 @@ impl Viewer {
             true => footage.watch(&site, &footage.partner_ledgers(&site, std::slice::from_ref(&stream))),
             false => Vec::new(),
         };
-        if !open.first().is_some_and(is_wanted) {
+        if !open.first().map(KeptPart::description).is_some_and(is_wanted) {
             open = footage.live.open(&site, &stream);
-            open.retain(is_wanted);
-            let newest = open.iter().rposition(|part| part.part == 0).unwrap_or(0);
+            open.retain(|kept| is_wanted(kept.description()));
+            let newest = open.iter().rposition(|kept| kept.description().part == 0).unwrap_or(0);
             open.drain(..newest);
         }
+        let mut open = load_for_viewer(open).await;
         // Of a recorder that is silent, only the header is left. It is of use if that recorder goes on.
         let is_silent =
             matches!(&open[..], [only] if only.part == 0 && wire::clock::now() > only.since + SILENT_AFTER);
@@ -144,7 +145,7 @@ impl Viewer {
         } else {
             // The part with the new header was missed.
             let open = self.footage.live.open(&self.site, &self.stream);
-            open.iter().any(|first| {
+            open.iter().map(KeptPart::description).any(|first| {
                 first.part == 0
                     && (&first.ledger, first.segment) == (&part.ledger, part.segment)
                     && first.data == self.header

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use archive::live::LivePart;
+use archive::live::{LivePart, load_for_viewer};
 use archive::previews::PreviewSubscription;
 use futures::StreamExt;
 use futures::stream::{FuturesUnordered, SelectAll};
@@ -71,7 +71,13 @@ impl LiveFeed {
     async fn run(mut self, viewer: mpsc::Sender<FeedItem>) {
         let follow = |stream| BroadcastStream::new(self.footage.live.follow(&self.site, stream).1);
         let mut parts: SelectAll<_> = self.streams.iter().map(follow).collect();
-        for part in self.streams.iter().flat_map(|stream| self.footage.live.open(&self.site, stream)) {
+        let mut open =
+            Vec::from_iter(self.streams.iter().flat_map(|stream| self.footage.live.open(&self.site, stream)));
+        open.retain(|kept| {
+            let ledger = &kept.description().ledger;
+            self.switch.may_show(ledger, self.footage.recorder(ledger))
+        });
+        for part in load_for_viewer(open).await {
             self.switch.handle_part(&part, self.footage.recorder(&part.ledger), part.since);
         }
         loop {

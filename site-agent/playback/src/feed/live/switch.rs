@@ -71,9 +71,13 @@ impl Switch {
         Self { stream, sources, ledgers: BTreeMap::new(), shown: None, seen }
     }
 
+    /// If the site records, but not this stream, that is an outage and must look like one.
+    pub(super) fn may_show(&self, ledger: &LedgerId, recorder: Recorder) -> bool {
+        recorder != Recorder::Site || ledger.stream == self.stream
+    }
+
     pub(super) fn handle_part(&mut self, part: &LivePart, recorder: Recorder, heard: Instant) {
-        // If the site records, but not this stream, that is an outage and must look like one.
-        if recorder == Recorder::Site && part.ledger.stream != self.stream {
+        if !self.may_show(&part.ledger, recorder) {
             return;
         }
         if part.part == 0 {
