@@ -10,6 +10,12 @@ use crate::rtp::{Packets, Track};
 const LAG_MAX: Duration = Duration::from_secs(4);
 const BYTES_MAX: usize = 16 << 20;
 const FRAMES_MAX: usize = 8192;
+/// A feed begins with all frames since the latest keyframe, which may be a minute old. So that its first viewers can catch up,
+/// the limits are [`OPENING_FACTOR`] times as high for this long.
+const OPENING: Duration = Duration::from_secs(30);
+const OPENING_FACTOR: usize = 4;
+/// The time that a newcomer has to get from joining to its first frames.
+const JOINING: Duration = Duration::from_secs(10);
 /// What one read returns, besides its last frame.
 const BATCH_BYTES: usize = 128 << 10;
 const BATCH_FRAMES: usize = 64;
@@ -37,6 +43,7 @@ pub(super) struct Backlog<F> {
     /// The number of the latest keyframe, while it is kept.
     key: Option<u64>,
     bytes: usize,
+    opened: Instant,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -46,8 +53,17 @@ pub(super) struct Place {
 }
 
 impl<F: Frame> Backlog<F> {
-    pub(super) fn new() -> Self {
-        Self { frames: VecDeque::new(), first: 0, key: None, bytes: 0 }
+    pub(super) fn new(opened: Instant) -> Self {
+        Self { frames: VecDeque::new(), first: 0, key: None, bytes: 0, opened }
+    }
+
+    /// Whether a newcomer is served as well here as by a new feed. It isn't once the latest keyframe is gone, or soon may be.
+    pub(super) fn suits_newcomer(&self, now: Instant) -> bool {
+        let has_room = |key| {
+            let group = || self.ahead_of(Place { next: key, is_decoding: true });
+            group().count() <= FRAMES_MAX / 2 && group().map(F::bytes).sum::<usize>() <= BYTES_MAX / 2
+        };
+        self.frames.is_empty() || now + JOINING < self.opened + OPENING || self.key.is_some_and(has_room)
     }
 
     fn end(&self) -> u64 {
@@ -60,9 +76,10 @@ impl<F: Frame> Backlog<F> {
         }
         self.bytes += frame.bytes();
         self.frames.push_back((now, frame));
+        let factor = if now < self.opened + OPENING { OPENING_FACTOR } else { 1 };
         while let Some((came, oldest)) = self.frames.front().filter(|_| self.frames.len() > 1) {
             let is_old = now.saturating_duration_since(*came) > LAG_MAX && self.key != Some(self.first);
-            if !is_old && self.bytes <= BYTES_MAX && self.frames.len() <= FRAMES_MAX {
+            if !is_old && self.bytes <= factor * BYTES_MAX && self.frames.len() <= factor * FRAMES_MAX {
                 break;
             }
             self.bytes -= oldest.bytes();
@@ -115,6 +132,12 @@ mod tests {
         }
     }
 
+    /// An empty backlog, and the time from which its usual limits hold.
+    fn after_opening() -> (Backlog<(u32, usize)>, Instant) {
+        let opened = wire::clock::now();
+        (Backlog::new(opened), opened + OPENING)
+    }
+
     /// One frame a second.
     fn push(
         backlog: &mut Backlog<(u32, usize)>,
@@ -133,7 +156,7 @@ mod tests {
 
     #[test]
     fn a_slow_viewer_skips_to_a_keyframe_and_a_quick_one_loses_nothing() {
-        let (mut backlog, start) = (Backlog::new(), wire::clock::now());
+        let (mut backlog, start) = after_opening();
         let (mut slow, mut quick) = (Place::default(), Place::default());
         push(&mut backlog, start, 0..8, 1);
         assert_eq!(read(&backlog, &mut slow), ((0..8).collect(), 0), "the whole group is kept");
@@ -148,7 +171,8 @@ mod tests {
 
     #[test]
     fn a_group_beyond_the_limit_is_not_kept() {
-        let (mut backlog, start, mut place) = (Backlog::new(), wire::clock::now(), Place::default());
+        let (mut backlog, start) = after_opening();
+        let mut place = Place::default();
         push(&mut backlog, start, 0..4, BYTES_MAX / 3);
         assert!(backlog.bytes <= BYTES_MAX);
         assert_eq!(read(&backlog, &mut place), (vec![], 4));
@@ -158,7 +182,8 @@ mod tests {
 
     #[test]
     fn after_a_pause_no_frame_comes_twice() {
-        let (mut backlog, start, mut place) = (Backlog::new(), wire::clock::now(), Place::default());
+        let (mut backlog, start) = after_opening();
+        let mut place = Place::default();
         push(&mut backlog, start, 0..3, 1);
         read(&backlog, &mut place);
         push(&mut backlog, start, 3..5, 1);
@@ -166,5 +191,28 @@ mod tests {
         assert!(read(&backlog, &mut place).0.is_empty());
         push(&mut backlog, start, 5..11, 1);
         assert_eq!(read(&backlog, &mut place).0, [10]);
+    }
+
+    #[test]
+    fn a_newcomer_needs_a_new_feed_from_half_of_the_limit_until_the_next_keyframe() {
+        let (mut backlog, start) = after_opening();
+        assert!(backlog.suits_newcomer(start));
+        let suits = Vec::from_iter((0..11).map(|number| {
+            push(&mut backlog, start, number..number + 1, BYTES_MAX / 4);
+            backlog.suits_newcomer(start + Duration::from_secs(number.into()))
+        }));
+        assert_eq!(suits, [true, true, false, false, false, false, false, false, false, false, true]);
+    }
+
+    #[test]
+    fn a_new_feed_keeps_a_long_group_while_its_first_viewers_catch_up() {
+        let opened = wire::clock::now();
+        let mut backlog = Backlog::new(opened);
+        (0..8).for_each(|number| backlog.push((number, BYTES_MAX / 4), opened));
+        assert_eq!(read(&backlog, &mut Place::default()), (vec![0], 0));
+        assert!(backlog.suits_newcomer(opened + Duration::from_secs(19)));
+        assert!(!backlog.suits_newcomer(opened + Duration::from_secs(20)));
+        backlog.push((8, 1), opened + OPENING);
+        assert_eq!(backlog.bytes, 1);
     }
 }

@@ -1,4 +1,6 @@
 //! One feed and one packetizer for each stream that is being watched, shared by its viewers.
+//!
+//! A viewer who joins long after a keyframe gets a new feed, which begins at that keyframe. Later viewers share the newest feed.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -57,8 +59,10 @@ impl Broadcasts {
         metrics: &Metrics,
     ) -> Live {
         let (mut all, key) = (self.0.lock(), (site.clone(), stream.clone()));
-        let running =
-            all.get(&key).and_then(Weak::upgrade).filter(|known| known.state.borrow().ended.is_none());
+        let running = all.get(&key).and_then(Weak::upgrade).filter(|known| {
+            let state = known.state.borrow();
+            state.ended.is_none() && state.backlog.suits_newcomer(wire::clock::now())
+        });
         let broadcast = running.unwrap_or_else(|| {
             let (sender, state) = watch::channel(State::new());
             let pump =
@@ -93,7 +97,8 @@ async fn pump(mut feed: mpsc::Receiver<FeedItem>, state: watch::Sender<State>, m
 
 impl State {
     fn new() -> Self {
-        Self { packetizer: None, backlog: Backlog::new(), last_picture: None, trouble: None, ended: None }
+        let backlog = Backlog::new(wire::clock::now());
+        Self { packetizer: None, backlog, last_picture: None, trouble: None, ended: None }
     }
 
     /// The error says why the broadcast ends.
