@@ -86,6 +86,11 @@ async fn run(file: &Path) -> anyhow::Result<()> {
         file,
         startup::run_startup_checks(file, config::load_hub(file), dc_hub::node::startup::check),
     )?;
+    // What the node acknowledged meanwhile would be hidden once the disk is mounted.
+    if let Some(missing) = archive::mount::find_missing_disk(&config.vault.dir, &config.identity.certificate)
+    {
+        anyhow::bail!("the disk of vault.dir {} is missing: {missing}", config.vault.dir.display());
+    }
     service::allocator::keep_returning_free_memory(std::time::Duration::from_secs(10));
     let stop = cli::stop_signal()?;
     let reloads = Signals::listen(&[SignalKind::hangup(), SignalKind::user_defined1()])?;

@@ -91,7 +91,11 @@ async fn run_until(
     config.use_login_history(&login_history);
     let hub = HubAccess::load(&config, &workers)?;
 
+    let missing_disk = archive::mount::find_missing_disk(&config.archive.dir, &config.identity.certificate);
     let agent = Agent::open(config, &login_history, hub, workers).await?;
+    if let Some(missing) = &missing_disk {
+        agent.archive.disks().first().note_not_mounted(missing);
+    }
     let runs = Arc::new(Runs::begin(agent.archive.dir()));
     let config_file = reloads.1.clone();
     let disks = agent.watch_disks()?;

@@ -9,6 +9,7 @@
 //! | [`TombstoneDestination`] | the ledgers that record deletions and losses |
 //! | [`EventSearch`] | finds typed events through their index |
 //! | [`disk_recovery`] | restarts a daemon when a failed disk works again |
+//! | [`mount`] | notices a first disk that isn't mounted |
 //! | [`settings`] | the configuration of all this |
 //!
 //! It doesn't know about cameras or networks. The crates above it explain what it has (`timeline`), decide what it deletes
@@ -20,6 +21,7 @@ pub mod disk_recovery;
 mod events;
 pub mod footage_files;
 pub mod live;
+pub mod mount;
 pub mod previews;
 pub mod settings;
 pub mod startup;

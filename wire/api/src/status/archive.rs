@@ -118,6 +118,8 @@ impl Disk {
     /// The `detail` of a disk in use that answers "no space" whatever is deleted.
     pub const REFUSES: &'static str = "it refuses writes although it reports free space, and nothing more may be \
         deleted; check its quota, or `minfreespace` of mergerfs";
+    /// How the `detail` begins if the folder of a first disk lies on another disk than before.
+    pub const NOT_MOUNTED: &'static str = "no disk is mounted";
 }
 
 /// Deletion of old footage. Counters begin at the daemon's start.

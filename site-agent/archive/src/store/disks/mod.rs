@@ -27,7 +27,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
@@ -78,6 +78,8 @@ pub struct Disk {
     last_glance: Mutex<Option<status::Glance>>,
     /// The number of its segments, while it isn't in use.
     away: LastAnswer<u64>,
+    /// What the status says if this folder stands in for a first disk that isn't mounted.
+    not_mounted: OnceLock<String>,
 }
 
 struct State {
@@ -126,6 +128,7 @@ impl Disk {
             calls,
             last_glance: Mutex::default(),
             away: LastAnswer::new(0),
+            not_mounted: OnceLock::new(),
         }
     }
 

@@ -9,6 +9,7 @@ use service::disk_calls::{NO_ANSWER, Wait, is_timeout};
 use service::metrics::Encoder;
 
 use super::Disk;
+use crate::mount::MissingDisk;
 use crate::store::ballast::Ballast;
 use crate::store::file_system::FileSystem;
 use crate::store::{ArchiveReader, LedgerRecord};
@@ -46,6 +47,12 @@ pub(super) struct Glance {
 }
 
 impl Disk {
+    /// Makes the status say that this folder stands in for a disk that isn't mounted.
+    pub fn note_not_mounted(&self, missing: &MissingDisk) {
+        let why = self.not_mounted.get_or_init(|| missing.to_string());
+        tracing::error!(disk = %self.dir.display(), why, "the first disk is missing: recording on the disk of its parent folder");
+    }
+
     /// Its space, for a status. It waits for a second at most, and then takes the latest answer.
     pub(super) fn glance(&self) -> Option<Glance> {
         let dir = self.dir.clone();
@@ -114,6 +121,7 @@ impl ArchiveReader {
             detail: disk
                 .unavailable_reason()
                 .or_else(|| hangs.then(|| NO_ANSWER.to_owned()))
+                .or_else(|| disk.not_mounted.get().cloned())
                 .or_else(|| refuses.then(|| DiskStatus::REFUSES.to_owned()))
                 .unwrap_or_default(),
             free_bytes: glance.map(|glance| glance.file_system.free_bytes),

@@ -102,6 +102,14 @@ fn disk(disk: &Disk) -> Option<Problem> {
                 ..Problem::new(Kind::Disk, &disk.dir, format!("disk {} is full", disk.dir), &disk.detail)
             });
         }
+        Disk { in_use: true, .. } if disk.detail.starts_with(Disk::NOT_MOUNTED) => {
+            return Some(Problem {
+                consequence: "Earlier footage is unavailable here, and new footage fills another disk.".to_owned(),
+                advice: "Stop the agent, move the folder aside, and mount the disk. `site-agent adopt` then takes in that folder."
+                    .to_owned(),
+                ..Problem::new(Kind::Disk, &disk.dir, format!("disk {} is missing", disk.dir), &disk.detail)
+            });
+        }
         Disk { in_use: true, .. } if !disk.detail.is_empty() => {
             let what = format!("disk {} hangs, and recording waits for it", disk.dir);
             return Some(Problem::new(Kind::Disk, &disk.dir, what, &disk.detail));
