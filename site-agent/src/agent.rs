@@ -145,9 +145,10 @@ async fn run_until(
     let is_installing = trial::is_installation_under_way(&installer);
     // A signal to stop outranks a request to restart.
     let is_requested = agent.workers.is_restart_requested() && !stop.token.is_cancelled();
+    let is_upgraded = stop.is_restart() && is_program_replaced();
     // While this agent still records, so that a standby can take over without a gap.
     if let Some(heartbeats) = &heartbeats {
-        let reason = if is_installing || is_requested {
+        let reason = if is_installing || is_upgraded || is_requested {
             ByeReason::Update
         } else if stop.is_restart() || agent.workers.is_restart_due() {
             ByeReason::Restart
@@ -158,7 +159,7 @@ async fn run_until(
     }
     runs.end(match agent.workers.restart_reason() {
         Some(reason) => reason.to_owned(),
-        None if is_installing => "the agent was stopped for an update".to_owned(),
+        None if is_installing || is_upgraded => "the agent was stopped for an update".to_owned(),
         None => "the agent was stopped at its machine".to_owned(),
     });
     cards.stop().await;
@@ -185,6 +186,11 @@ async fn run_until(
         true => Err(RestartRequested.into()),
         false => agent.workers.outcome(),
     }
+}
+
+/// Whether a package has replaced the running program. Linux then adds " (deleted)" to its path.
+fn is_program_replaced() -> bool {
+    std::env::current_exe().is_ok_and(|program| !program.exists())
 }
 
 async fn say_goodbye(heartbeats: &HeartbeatSender, reason: ByeReason) {

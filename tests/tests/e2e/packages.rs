@@ -116,7 +116,8 @@ fn packages_install_upgrade_and_leave_everything_that_was_recorded() -> anyhow::
     running(&machine, "site-agent", &first)?;
     is_set_up(&machine, "site-agent")?;
     let log = machine.run("journalctl --unit site-agent")?;
-    ensure!(log.contains("restart=true"), "the hub isn't told of the restart, and takes over:\n{log}");
+    ensure!(log.contains("restart=true"), "the hub isn't told of the restart:\n{log}");
+    machine.run("grep --recursive --quiet 'stopped for an update' /var/lib/holdfast")?;
     refusals::only_a_later_package_of_a_pinned_key_passes(&machine, dir.path())?;
     for unit in ["dc-hub", "site-agent", "holdfast-gateway"] {
         let file = format!("{}/../ops/systemd/{unit}.service", env!("CARGO_MANIFEST_DIR"));
