@@ -164,6 +164,8 @@ pub struct LiveSegments {
     open: Mutex<Feeds>,
     tap: broadcast::Sender<Arc<LivePart>>,
     previews: Mutex<BTreeMap<SiteId, SitePreviews>>,
+    /// The parts of segments that have ended, and that a slow disk has yet to commit.
+    ended: Mutex<Vec<KeptPart>>,
 }
 
 #[derive(Debug)]
@@ -188,7 +190,12 @@ impl LiveSegments {
     pub fn bounded(bytes: u64) -> Self {
         let kept_max = usize::try_from(bytes).unwrap_or(usize::MAX);
         let open = Mutex::new(Feeds { of: BTreeMap::new(), kept: BTreeMap::new(), kept_by_all: 0, kept_max });
-        Self { open, tap: broadcast::channel(TAP_PARTS).0, previews: Mutex::default() }
+        Self {
+            open,
+            tap: broadcast::channel(TAP_PARTS).0,
+            previews: Mutex::default(),
+            ended: Mutex::default(),
+        }
     }
 
     /// Passes a part on to all subscribers.
@@ -208,8 +215,30 @@ impl LiveSegments {
         let _ = self.tap.send(part);
     }
 
+    /// Keeps a segment among the [unfinished](Self::unfinished) ones until it is [closed](Self::closed), although the next one begins.
+    pub fn keep_until_closed(&self, site: &SiteId, ledger: &LedgerId, segment: SegmentNumber) {
+        let mut parts = self.kept(site, &ledger.stream);
+        parts.retain(|kept| kept.part.ledger == *ledger && kept.part.segment == segment);
+        self.ended.lock().extend(parts);
+    }
+
+    /// All parts of a stream's segments that are open, or wait for their commit.
+    pub fn unfinished(&self, site: &SiteId, stream: &StreamId) -> Vec<KeptPart> {
+        let mut open = self.kept(site, stream);
+        let is_of_stream = |kept: &&KeptPart| kept.part.site == *site && kept.part.ledger.stream == *stream;
+        let mut parts = Vec::from_iter(self.ended.lock().iter().filter(is_of_stream).cloned());
+        open.retain(|kept| {
+            !parts
+                .iter()
+                .any(|ended| ended.part.ledger == kept.part.ledger && ended.part.segment == kept.part.segment)
+        });
+        parts.append(&mut open);
+        parts
+    }
+
     /// The segment is complete. Only what viewers of the next one may need is kept.
     pub fn closed(&self, site: &SiteId, ledger: &LedgerId, segment: SegmentNumber) {
+        self.ended.lock().retain(|kept| kept.part.ledger != *ledger || kept.part.segment != segment);
         let (mut feeds, stream) = (self.open.lock(), (site.clone(), ledger.stream.clone()));
         if feeds.of.contains_key(&stream) {
             let stays = |open: &mut Open| {
@@ -590,5 +619,22 @@ mod tests {
         live.closed(&one.site, &one.ledger, one.segment);
         let feeds = live.open.lock();
         assert!(feeds.kept_by_all == 0 && feeds.kept.is_empty() && feeds.of.is_empty());
+    }
+
+    #[test]
+    fn a_segment_that_waits_for_its_commit_stays_unfinished_beside_the_next() {
+        let live = LiveSegments::default();
+        let first = LivePart { segment: SegmentNumber(0), ..part("shop-1", "till-1/main", 0, 10) };
+        let segments = || {
+            let parts = live.unfinished(&first.site, &first.ledger.stream);
+            Vec::from_iter(parts.iter().map(|kept| kept.part.segment.0))
+        };
+        live.publish(first.clone());
+        live.keep_until_closed(&first.site, &first.ledger, first.segment);
+        assert_eq!(segments(), [0]);
+        live.publish(LivePart { segment: SegmentNumber(1), ..first.clone() });
+        assert_eq!(segments(), [0, 1]);
+        live.closed(&first.site, &first.ledger, first.segment);
+        assert_eq!(segments(), [1]);
     }
 }

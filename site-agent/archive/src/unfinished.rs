@@ -68,7 +68,7 @@ impl LiveUnfinishedSegments {
 impl UnfinishedSegments for LiveUnfinishedSegments {
     fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<UnfinishedSpan> {
         let mut segments: BTreeMap<_, Vec<&LivePart>> = BTreeMap::new();
-        let kept = self.live.kept(site, stream);
+        let kept = self.live.unfinished(site, stream);
         for part in kept.iter().map(KeptPart::description).filter(|part| part.part > 0) {
             segments.entry((part.ledger.clone(), part.segment)).or_default().push(part);
         }
@@ -91,7 +91,7 @@ impl UnfinishedSegments for LiveUnfinishedSegments {
 
     fn read(&self, ledger: &LedgerId, segment: SegmentNumber, part: u32) -> Option<Bytes> {
         let is_wanted = |one: &LivePart| one.ledger == *ledger && one.segment == segment && one.part == part;
-        let mut kept = self.live.kept(&self.site, &ledger.stream).into_iter();
+        let mut kept = self.live.unfinished(&self.site, &ledger.stream).into_iter();
         Some(kept.find(|kept| is_wanted(kept.description()))?.load()?.data.clone())
     }
 }

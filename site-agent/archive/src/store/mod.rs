@@ -39,6 +39,7 @@ mod eviction;
 #[cfg(test)]
 mod exit_tests;
 pub mod extent;
+mod file_syncs;
 mod file_system;
 #[doc(hidden)]
 pub mod fixtures;
@@ -369,7 +370,13 @@ impl Archive {
     /// [`Archive::submit_blocking`] for a recorder, which must go on while the first disk hangs. The change is then made when
     /// the disk is back, in its order. If that fails, the next start recovers its file.
     pub fn submit_unless_stalled(&self, change: ArchiveChange) -> Result<()> {
-        self.writer.submit_unless_stalled(change.into(), self.inner.disks.first())
+        let first = self.inner.disks.first();
+        self.writer.submit_unless(change.into(), first, || first.is_stalled())
+    }
+
+    /// Puts a change in line for a recorder whose disk is too slow to wait for. Nobody learns whether it is refused there.
+    pub fn submit_without_waiting(&self, change: ArchiveChange) -> Result<()> {
+        self.writer.submit_unless(change.into(), self.inner.disks.first(), || true)
     }
 
     /// Submits several changes at once, for threads that aren't async. Each has its own result.

@@ -2,11 +2,12 @@
 //!
 //! In an archive of several disks its parts also stay in memory. If its disk fails or hangs, the whole segment is written to
 //! another one, and nothing of it is lost. If the first disk hangs and no other has room, the segment ends with the last part
-//! that was synced, and can be committed when the disk is back.
+//! that was written, and can be committed when the disk is back.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
 use service::disk_calls::{self, DiskFile, Wait, is_timeout};
@@ -16,16 +17,23 @@ use wire::{LedgerId, SegmentNumber};
 
 use super::disks::Disk;
 use super::error::means_no_space;
+use super::file_syncs::FileSyncs;
 use super::{ArchiveError, Inner, Result, layout};
 use crate::footage_files::format::Record;
 use crate::footage_files::{PartHashes, SegmentEncoder};
 
 /// A longer segment doesn't stay in memory. If its disk fails, it is recovered when that is back.
 const KEPT_BYTES_MAX: u64 = 64 << 20;
+/// How long a recorder waits for the sync of a part. Within this time, which is half of the shortest fragment, a disk that fails
+/// says so for the very part that it has refused.
+const SYNC_PATIENCE: Duration = Duration::from_millis(100);
 
 pub struct OpenSegment {
     path: PathBuf,
     file: Arc<DiskFile>,
+    syncs: FileSyncs,
+    /// The last part wasn't synced yet when its writer went on.
+    is_slow: bool,
     encoder: SegmentEncoder,
     /// What the last part takes in the file.
     last_bytes: usize,
@@ -37,7 +45,7 @@ pub struct OpenSegment {
     length: u64,
     /// Does the file contain exactly what was written? False after a failed sync.
     sound: bool,
-    /// The first disk didn't answer a write, which may still add bytes after `length`.
+    /// The first disk didn't answer a sync or a write, which may still add bytes after `length`.
     has_unanswered_write: bool,
 }
 
@@ -122,6 +130,8 @@ impl OpenSegment {
     fn of_file(path: PathBuf, file: DiskFile) -> Self {
         let file = Arc::new(file);
         Self {
+            syncs: FileSyncs::new(file.clone(), path.parent().map(Path::to_owned)),
+            is_slow: false,
             path,
             file,
             encoder: SegmentEncoder::default(),
@@ -150,84 +160,112 @@ impl OpenSegment {
     /// Appends and syncs a part, so that it survives a power failure. If there is no space, the file stays
     /// unchanged, and the part can be tried again.
     pub fn append(&mut self, part: &[u8]) -> Result<()> {
-        self.append_with(|encoder| encoder.encode(&Bytes::copy_from_slice(part)))
+        self.append_with(None, |encoder| encoder.encode(&Bytes::copy_from_slice(part)))
     }
 
-    /// The same without copying or hashing the part.
+    /// Appends a part without copying or hashing it. A slow disk syncs it after this has returned: [`Self::when_synced`] tells
+    /// when, and a failure is that of the next part or of the commit.
     pub fn append_part(&mut self, part: &media::SegmentPart) -> Result<()> {
-        self.append_with(|encoder| {
+        self.append_with(Some(SYNC_PATIENCE), |encoder| {
             encoder.encode_hashed(&part.data, &PartHashes { own: part.hash, running: part.running_hash })
         })
     }
 
-    /// The same for several parts, with one sync.
+    /// Like [`Self::append`] for several parts, with one sync.
     pub fn append_all(&mut self, parts: &[Bytes]) -> Result<()> {
-        self.append_with(|encoder| {
+        self.append_with(None, |encoder| {
             Vec::from_iter(parts.iter().map(|part| encoder.encode(part))).concat().into()
         })
     }
 
-    fn append_with(&mut self, encode: impl FnOnce(&mut SegmentEncoder) -> Bytes) -> Result<()> {
+    fn append_with(
+        &mut self,
+        patience: Option<Duration>,
+        encode: impl FnOnce(&mut SegmentEncoder) -> Bytes,
+    ) -> Result<()> {
         let (mut encoder, head_bytes) = (self.encoder.clone(), self.encoder.head_bytes());
         let stored = encode(&mut encoder);
-        self.append_stored(&stored)?;
+        self.append_stored(&stored, patience)?;
         (self.encoder, self.last_bytes) = (encoder, stored.len().saturating_sub(head_bytes));
         Ok(())
     }
 
-    fn append_stored(&mut self, part: &Bytes) -> Result<()> {
+    fn append_stored(&mut self, part: &Bytes, patience: Option<Duration>) -> Result<()> {
         loop {
-            let done = self.append_here(part);
+            let done = self.append_here(part, patience);
             if done.is_ok() || !self.leave_failed_disk() {
                 return done;
             }
         }
     }
 
-    fn append_here(&mut self, part: &Bytes) -> Result<()> {
-        let (failed, disk) = (ArchiveError::io("write segment file", &self.path), self.disk());
-        if let Some(why) = disk.as_ref().and_then(|disk| disk.unavailable_reason()) {
+    fn append_here(&mut self, part: &Bytes, patience: Option<Duration>) -> Result<()> {
+        if let Some(why) = self.disk().and_then(|disk| disk.unavailable_reason()) {
             self.sound = false;
-            return Err(failed(std::io::Error::other(why)));
+            return Err(self.write_error(std::io::Error::other(why)));
         }
         if !self.sound || self.has_unanswered_write {
-            return Err(failed(std::io::Error::other("an earlier write has failed")));
+            return Err(self.write_error(std::io::Error::other("an earlier write has failed")));
         }
-        let is_on_first = disk.as_ref().is_some_and(|disk| disk.calls_of_first().is_some());
-        let is_timeout_of_first = |error: &std::io::Error| is_on_first && is_timeout(error);
+        // The sync of an earlier part may have failed since.
+        self.sync_to(self.length, Some(Duration::ZERO))?;
         if let Err(source) = self.file.write_all(part) {
-            if is_timeout_of_first(&source) {
+            if self.is_timeout_of_first(&source) {
                 self.has_unanswered_write = true;
-                return Err(failed(source));
+                return Err(self.write_error(source));
             }
             let length = self.length;
             self.sound = self.file.call(move |file| file.set_len(length)).is_ok();
-            if let Some(disk) = &disk {
+            if let Some(disk) = self.disk() {
                 disk.note_write_error(&source, part.len() as u64);
             }
-            return Err(failed(source));
+            return Err(self.write_error(source));
         }
         failpoint::reached("fragment/written");
-        if let Err(source) = self.file.call(File::sync_data) {
-            if is_timeout_of_first(&source) {
-                self.has_unanswered_write = true;
-                return Err(failed(source));
-            }
-            self.sound = false;
-            if let Some(disk) = &disk {
-                // A network share may report its quota only now.
-                disk.note_write_error(&source, part.len() as u64);
-                disk.fail(&source.to_string());
-            }
-            return Err(failed(source));
-        }
-        failpoint::reached("fragment/synced");
-        self.length += part.len() as u64;
+        let length = self.length + part.len() as u64;
+        self.is_slow = !self.sync_to(length, patience)?;
+        self.length = length;
         match &mut self.kept {
             Some(kept) if self.length <= KEPT_BYTES_MAX => kept.push(part.clone()),
             kept => *kept = None,
         }
         Ok(())
+    }
+
+    /// Does what [`FileSyncs::sync_to`] does, and stops using the file and its disk after a failure.
+    fn sync_to(&mut self, length: u64, patience: Option<Duration>) -> Result<bool> {
+        self.syncs.sync_to(length, patience).map_err(|source| {
+            if self.is_timeout_of_first(&source) {
+                self.has_unanswered_write = true;
+                return self.write_error(source);
+            }
+            self.sound = false;
+            if let Some(disk) = self.disk() {
+                // A network share may report its quota only now.
+                disk.note_write_error(&source, length - self.length);
+                disk.fail(&source.to_string());
+            }
+            self.write_error(source)
+        })
+    }
+
+    fn is_timeout_of_first(&self, error: &std::io::Error) -> bool {
+        is_timeout(error) && self.disk().is_some_and(|disk| disk.calls_of_first().is_some())
+    }
+
+    fn write_error(&self, source: std::io::Error) -> ArchiveError {
+        ArchiveError::io("write segment file", &self.path)(source)
+    }
+
+    /// Calls `listener` once the parts so far would survive a power failure, perhaps on another thread. It must be brief. If the
+    /// sync fails, it is never called.
+    pub fn when_synced(&self, listener: impl FnOnce() + Send + 'static) {
+        self.syncs.when_synced(listener);
+    }
+
+    /// Whether its disk syncs too slowly for a recorder to wait for it.
+    pub fn is_slow(&self) -> bool {
+        self.is_slow
     }
 
     /// Whether it can't be committed until the first disk answers again.
@@ -254,7 +292,7 @@ impl OpenSegment {
         let Ok(mut moved) = Self::create_in(&archive, &home.ledger, home.number, self.length) else {
             return false;
         };
-        if moved.append_stored(&kept.concat().into()).is_err() {
+        if moved.append_stored(&kept.concat().into(), None).is_err() {
             moved.discard();
             return false;
         }
@@ -300,7 +338,8 @@ impl OpenSegment {
         self.leave_failed_disk();
         self.cut_unanswered_write()?;
         loop {
-            let done = submit(self.path.clone());
+            // The commit syncs the file too, but wouldn't learn of an error that a sync of its parts has got.
+            let done = self.sync_to(self.length, None).and_then(|_| submit(self.path.clone()));
             if done.is_ok() || !self.leave_failed_disk() {
                 return done;
             }
@@ -313,12 +352,11 @@ impl OpenSegment {
     }
 }
 
+/// Its name is synced with its first part.
 fn create_file(archive: &Path, path: &Path) -> Result<DiskFile> {
     let folder = path.parent().unwrap_or(archive);
     layout::create_folder_synced(archive, folder)?;
     let made =
         DiskFile::open_with(path, File::options().create_new(true).append(true).read(true), Wait::Limited);
-    let file = made.map_err(ArchiveError::io("create segment file", path))?;
-    layout::sync_folder(folder)?;
-    Ok(file)
+    made.map_err(ArchiveError::io("create segment file", path))
 }

@@ -64,17 +64,20 @@ impl Writer {
         done.await.map_err(|_| ArchiveError::Closed)?
     }
 
-    /// Sends a change, and blocks until it has its result or the first disk stalls. After a stall the change stays in line and this
-    /// returns `Ok`, unless the queue was full: then the change isn't sent, and this fails.
-    pub(super) fn submit_unless_stalled(&self, change: VaultChange, first: &Disk) -> Result<()> {
+    /// Sends a change, and blocks until it has its result or `gives_up` says so. The change then stays in line and this returns
+    /// `Ok`, unless the queue was full: then the change isn't sent, and this fails.
+    pub(super) fn submit_unless(
+        &self,
+        change: VaultChange,
+        first: &Disk,
+        gives_up: impl Fn() -> bool,
+    ) -> Result<()> {
         let (reply, done) = oneshot::channel();
-        let is_stalled = || first.is_stalled();
-        let sent = block_unless(is_stalled, self.jobs()?.send(Job { change, reply }));
+        let sent = block_unless(&gives_up, self.jobs()?.send(Job { change, reply }));
         let sent =
             sent.ok_or_else(|| ArchiveError::io("write the index of", first.dir())(timeout_error()))?;
         sent.map_err(|_| ArchiveError::Closed)?;
-        block_unless(is_stalled, done)
-            .map_or(Ok(()), |done| done.map_err(|_| ArchiveError::Closed)?.map(drop))
+        block_unless(&gives_up, done).map_or(Ok(()), |done| done.map_err(|_| ArchiveError::Closed)?.map(drop))
     }
 
     /// Sends all the changes, so that they can share a commit, and then blocks until each has its result.

@@ -1,10 +1,11 @@
-//! Records one stream: cuts its frames into segments and gaps, which `writing` brings to disk.
+//! Records one stream: cuts its frames into segments and gaps, which `writing` and `commits` bring to disk.
 //!
 //! Every moment must be explained by an entry. The recorder keeps the time up to which this is done (`covered`). If the
 //! next segment starts later, a gap is entered first, with the last reason that the camera gave. These are wall-clock
 //! times; `clock` handles adjustments of the clock.
 
 mod clock;
+mod commits;
 mod holes;
 mod play_check;
 mod preview;
@@ -12,6 +13,7 @@ mod writing;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use archive::ledger_ending;
@@ -23,6 +25,7 @@ use wire::entry::ENTRY_BYTES_MAX;
 use wire::proto::{GapCause, RecordingState};
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 
+use self::commits::Commit;
 use self::holes::HoleFinder;
 use self::play_check::PlayCheck;
 use self::preview::Previewer;
@@ -121,8 +124,13 @@ pub(super) struct Recorder {
     open: Option<OpenFile>,
     /// A segment that was closed because parameters changed. Its end isn't final until the next frame arrives.
     closing: Option<proto::Segment>,
-    /// Segments that have ended, from the one that was cut short by a first disk that still hangs.
+    commit: Option<Commit>,
+    /// Segments that have ended, and wait for that commit or for a first disk that hangs.
     unentered: VecDeque<(OpenSegment, proto::Segment)>,
+    /// The number of the last segment of which a fragment is synced.
+    newest_synced_segment: Arc<AtomicU64>,
+    /// The recorder has gone on without the sync of its last part.
+    is_disk_slow: bool,
     opened: UnixMicros,
     covered: UnixMicros,
     clock: ArrivalTime,
@@ -158,7 +166,10 @@ impl Recorder {
             segmenter,
             open: None,
             closing: None,
+            commit: None,
             unentered: VecDeque::new(),
+            newest_synced_segment: Arc::default(),
+            is_disk_slow: false,
             opened: state.opened,
             covered: state.covered,
             clock: state.clock,
@@ -198,6 +209,7 @@ impl Recorder {
                 Input::Camera(event) => self.handle_camera_event(event),
                 Input::Tick => self.handle_tick(arrival_now()),
             }
+            self.advance_commits(Duration::ZERO);
             if let Some(due_us) = self.holes.due_boot_us() {
                 inbox.tick_by(due_us);
             }
@@ -403,10 +415,13 @@ impl Recorder {
         }
     }
 
+    /// Ends the open segment and waits for all commits, since no frame follows at once.
     fn finish_segment(&mut self) {
         self.finish_closing(None);
         let outputs = self.segmenter.cut();
         self.handle_outputs(outputs, false);
+        self.finish_commits();
+        self.is_disk_slow = false;
     }
 
     fn count_retimed_frame(&self) {

@@ -32,6 +32,8 @@ impl Recorder {
     pub(super) fn follow_clock(&mut self, now: ArrivalTime) {
         let before = std::mem::replace(&mut self.clock, now);
         let Some(by_us) = now.clock_step_since(before) else { return };
+        // Their segments have timestamps of the old clock.
+        self.finish_commits();
         let recorded = (self.opened, self.covered);
         self.opened = shift(self.opened, by_us);
         self.covered = shift(self.covered, by_us);

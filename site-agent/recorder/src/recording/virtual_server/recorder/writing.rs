@@ -1,5 +1,6 @@
 //! Writes parts to segment files, and enters segments, gaps and events into the ledger. No error of the disk ends a recording.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use archive::live::LivePart;
@@ -46,45 +47,60 @@ impl Recorder {
             }
         }
         let written = self.write(&part);
-        let durable = written.is_some();
-        if !durable {
+        let is_written = written.is_some();
+        if !is_written {
             self.segmenter.shorten_segment(UNWRITTEN_SEGMENT_MAX);
         }
         let mut status = self.context.status.lock();
         let state = match self.disk_error.0 {
-            _ if durable => RecordingState::Recording,
+            _ if is_written => RecordingState::Recording,
             GapCause::DiskFull => RecordingState::DiskFull,
             _ => RecordingState::DiskFailed,
         };
         status.set_state(state, wire::clock::wall());
-        if durable {
+        if is_written {
             status.detail.clear();
         }
         status.frames += u64::from(part.video_frames);
         status.bytes += part.data.len() as u64;
-        if durable && part.part > 0 {
-            status.last_durable_us = Some(part.last_arrival.wall);
-            status.durable = Some((part.segment, part.part));
-            status.keyframes += u64::from(part.key);
-        }
         drop(status);
-        if durable && part.part > 0 {
+        if is_written && part.part > 0 {
+            self.report_when_synced(&part);
             let line = self.states.handle_state(wire::clock::now(), State::Recorded);
             self.log_state(line);
         }
-        if durable {
+        if is_written {
             self.play_check.handle_part(&self.context, &part);
         }
         self.publish(part, written);
     }
 
+    /// Makes the status count the fragment that was just written, once it would survive a power failure.
+    fn report_when_synced(&self, part: &SegmentPart) {
+        let Some(open) = &self.open else { return };
+        let status = self.context.status.clone();
+        let newest = self.newest_synced_segment.clone();
+        let position = (part.segment, part.part);
+        let end = part.last_arrival.wall;
+        let is_key = part.key;
+        open.file.when_synced(move || {
+            let mut status = status.lock();
+            status.keyframes += u64::from(is_key);
+            let SegmentNumber(segment) = position.0;
+            // The last sync of a segment may end after the first one of the next.
+            if newest.fetch_max(segment, Ordering::Relaxed) <= segment {
+                status.last_durable_us = Some(end);
+                status.durable = Some(position);
+            }
+        });
+    }
+
     fn create(&mut self, number: SegmentNumber) -> Option<OpenFile> {
-        let file =
-            self.with_disk(|context| context.archive.create_segment(&context.ledger, number).map(Some))?;
+        let file = self.with_disk(|context| context.archive.create_segment(&context.ledger, number))?;
         Some(OpenFile { file, parts: 0, running_hash: [0; 32], end: UnixMicros::MIN, cut_short: false })
     }
 
-    /// Writes a part and syncs it to disk; `None` if that failed. The file then ends before this part. What it contains is
+    /// Writes a part, and has it synced; `None` if that failed. The file then ends before this part. What it contains is
     /// entered when the segment ends or, if the disk has failed, recovered at the next start.
     fn write(&mut self, part: &SegmentPart) -> Option<WrittenPart> {
         let mut open = self.open.take()?;
@@ -94,10 +110,11 @@ impl Recorder {
         }
         let written = self.with_disk(|context| {
             check_space(context, &open.file, part.data.len() as u64)?;
-            open.file.append_part(part).map(|()| Some(open.file.last_part()))
+            open.file.append_part(part).map(|()| open.file.last_part())
         });
         if written.is_some() {
             self.logged_error = None;
+            self.is_disk_slow = open.file.is_slow();
             (open.parts, open.running_hash) = (part.part + 1, part.running_hash);
             open.end = part.last_arrival.wall;
         } else if open.parts < 2 {
@@ -135,7 +152,6 @@ impl Recorder {
     }
 
     pub(super) fn enter_segment(&mut self, segment: proto::Segment) {
-        let number = SegmentNumber(segment.number);
         // The disk may have refused this gap when the segment began.
         self.enter_gap(UnixMicros(segment.start_us));
         self.cause = self.hole_cause.take().unwrap_or_else(|| (GapCause::CameraDown, "no frames".to_owned()));
@@ -150,38 +166,19 @@ impl Recorder {
             segment
         };
         let segment = proto::Segment { unchecked_clock: self.unchecked_clock(), ..segment };
-        self.unentered.push_back((open.file, segment));
-        self.enter_unentered();
-        self.context.live.closed(&self.context.site, &self.context.ledger, number);
+        self.commit_in_turn(open.file, segment);
     }
 
-    /// Returns `false` if a segment still waits for the first disk. No later segment or gap may pass it.
-    fn enter_unentered(&mut self) -> bool {
-        while let Some((mut file, segment)) = self.unentered.pop_front_if(|(file, _)| !file.waits_for_disk())
-        {
-            let entered = self.with_disk(|context| {
-                let change = |path| ArchiveChange::Append {
-                    ledger: context.ledger.clone(),
-                    at: wire::clock::wall(),
-                    kind: Kind::Segment(segment.clone()),
-                    file: Some(path),
-                };
-                file.commit(|path| context.archive.submit_unless_stalled(change(path))).map(Some)
-            });
-            if entered.is_some() {
-                // Not `max`: if the clock was set back, everything recorded since would be considered a gap.
-                self.covered = UnixMicros(segment.end_us);
-                self.context.status.lock().segments += 1;
-            } else {
-                self.cause = self.disk_error.clone();
-            }
+    /// Enters a gap from the end of the last segment or gap to `until`, if that is later.
+    pub(super) fn enter_gap(&mut self, until: UnixMicros) {
+        if self.unentered_until().is_none_or(|end| end < until) && self.finish_commits() {
+            self.append_gap(until);
         }
-        self.unentered.is_empty()
     }
 
     /// Enters a gap from `covered` to `until`, if that is later.
-    pub(super) fn enter_gap(&mut self, until: UnixMicros) {
-        if !self.enter_unentered() || until <= self.covered {
+    pub(super) fn append_gap(&mut self, until: UnixMicros) {
+        if until <= self.covered {
             return;
         }
         let gap = proto::Gap {
@@ -209,6 +206,8 @@ impl Recorder {
 
     /// Appends an entry without a file. `false` if the disk refuses it.
     pub(super) fn append(&mut self, kind: Kind) -> bool {
+        // A camera may send many events a second, and nothing here depends on their results.
+        let waits = !(self.is_disk_slow && matches!(kind, Kind::Event(_)));
         let entered = self.with_disk(|context| {
             let change = ArchiveChange::Append {
                 ledger: context.ledger.clone(),
@@ -216,47 +215,52 @@ impl Recorder {
                 kind: kind.clone(),
                 file: None,
             };
-            context.archive.submit_unless_stalled(change).map(Some)
+            match waits {
+                true => context.archive.submit_unless_stalled(change),
+                false => context.archive.submit_without_waiting(change),
+            }
         });
         entered.is_some()
     }
 
-    /// Performs a disk operation. If the disk is full, waits for free space and tries again. Failures are logged and
-    /// counted, and recording continues.
-    fn with_disk<T>(
-        &mut self,
-        mut act: impl FnMut(&RecorderContext) -> Result<Option<T>, ArchiveError>,
-    ) -> Option<T> {
-        let mut done = act(&self.context);
-        for _ in 0..SPACE_REQUESTS_MAX {
-            match &done {
-                Err(error)
-                    if error.is_out_of_space()
-                        && self.context.archive.disk_space().request_space(SPACE_TIMEOUT) => {}
-                _ => break,
-            }
-            done = act(&self.context);
-        }
-        match done {
-            Ok(done) => done,
-            Err(error) => {
-                let full = error.is_out_of_space();
-                let full_of = full.then(|| self.context.archive.disk_space().held_space_note()).flatten();
-                let why = full_of.map_or_else(|| error.to_string(), |full_of| format!("{error}; {full_of}"));
-                if self.logged_error.as_ref() != Some(&why) {
-                    tracing::error!(stream = %self.context.ledger.stream, error = why, "can't write the recording to disk");
-                    self.logged_error = Some(why.clone());
-                }
-                let mut status = self.context.status.lock();
-                status.write_errors += 1;
-                status.detail.clone_from(&why);
-                drop(status);
-                let cause = if full { GapCause::DiskFull } else { GapCause::DiskFailed };
-                self.disk_error = (cause, why);
-                None
-            }
-        }
+    /// Performs a disk operation by [`with_space`]. Failures are logged and counted, and recording continues.
+    fn with_disk<T>(&mut self, act: impl FnMut(&RecorderContext) -> Result<T, ArchiveError>) -> Option<T> {
+        let done = with_space(&self.context, act);
+        done.inspect_err(|error| self.note_disk_error(error)).ok()
     }
+
+    pub(super) fn note_disk_error(&mut self, error: &ArchiveError) {
+        let full = error.is_out_of_space();
+        let full_of = full.then(|| self.context.archive.disk_space().held_space_note()).flatten();
+        let why = full_of.map_or_else(|| error.to_string(), |full_of| format!("{error}; {full_of}"));
+        if self.logged_error.as_ref() != Some(&why) {
+            tracing::error!(stream = %self.context.ledger.stream, error = why, "can't write the recording to disk");
+            self.logged_error = Some(why.clone());
+        }
+        let mut status = self.context.status.lock();
+        status.write_errors += 1;
+        status.detail.clone_from(&why);
+        drop(status);
+        let cause = if full { GapCause::DiskFull } else { GapCause::DiskFailed };
+        self.disk_error = (cause, why);
+    }
+}
+
+/// Performs a disk operation. If the disk is full, waits for free space and tries again.
+pub(super) fn with_space<T>(
+    context: &RecorderContext,
+    mut act: impl FnMut(&RecorderContext) -> Result<T, ArchiveError>,
+) -> Result<T, ArchiveError> {
+    let mut done = act(context);
+    for _ in 0..SPACE_REQUESTS_MAX {
+        match &done {
+            Err(error)
+                if error.is_out_of_space() && context.archive.disk_space().request_space(SPACE_TIMEOUT) => {}
+            _ => break,
+        }
+        done = act(context);
+    }
+    done
 }
 
 /// Whether there is space for a recording. A reserve is kept for the index.
