@@ -268,6 +268,13 @@ impl OpenSegment {
         self.is_slow
     }
 
+    /// Makes the status say for a while that its disk has cost frames.
+    pub fn note_too_slow(&self) {
+        if let Some(disk) = self.disk() {
+            disk.note_too_slow();
+        }
+    }
+
     /// Whether it can't be committed until the first disk answers again.
     pub fn waits_for_disk(&self) -> bool {
         self.has_unanswered_write && self.disk().is_some_and(|disk| !disk.takes_parts())

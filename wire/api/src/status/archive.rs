@@ -115,6 +115,8 @@ pub struct Disk {
 }
 
 impl Disk {
+    /// The `detail` of a disk in use for which a recorder has had to wait until frames were lost.
+    pub const TOO_SLOW: &'static str = "the disk can't keep up with the cameras";
     /// The `detail` of a disk in use that answers "no space" whatever is deleted.
     pub const REFUSES: &'static str = "it refuses writes although it reports free space, and nothing more may be \
         deleted; check its quota, or `minfreespace` of mergerfs";

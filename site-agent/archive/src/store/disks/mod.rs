@@ -28,7 +28,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, RwLock};
 use service::disk_calls::{self, DiskCalls, DiskFile, NO_ANSWER, Wait};
@@ -75,6 +75,8 @@ pub struct Disk {
     state: Mutex<State>,
     /// `None` if it was missing at the start. The first disk uses them only for open segments and brief questions.
     calls: Option<Arc<DiskCalls>>,
+    /// When frames were last lost because a recorder had to wait for it.
+    too_slow_at: Mutex<Option<Instant>>,
     last_glance: Mutex<Option<status::Glance>>,
     /// The number of its segments, while it isn't in use.
     away: LastAnswer<u64>,
@@ -126,6 +128,7 @@ impl Disk {
             unlisted: false,
             state,
             calls,
+            too_slow_at: Mutex::default(),
             last_glance: Mutex::default(),
             away: LastAnswer::new(0),
             not_mounted: OnceLock::new(),

@@ -16,6 +16,8 @@ use crate::store::{ArchiveReader, LedgerRecord};
 
 /// A disk that stays in use, as the first one always does, is reported once a call has waited for this long.
 const HANGS_AFTER: Duration = Duration::from_secs(10);
+/// How long a disk is reported after its slowness has cost frames.
+const TOO_SLOW_FOR: Duration = Duration::from_secs(60);
 
 /// A part of a status that has to be read from a disk.
 pub(in crate::store) struct LastAnswer<T>(Arc<Mutex<T>>);
@@ -68,6 +70,14 @@ impl Disk {
         }
         let file_system = self.room.latest().or(last.map(|last| last.file_system))?;
         Some(Glance { file_system, ballast_bytes: last.map_or(0, |last| last.ballast_bytes) })
+    }
+
+    pub(in crate::store) fn note_too_slow(&self) {
+        *self.too_slow_at.lock() = Some(wire::clock::now());
+    }
+
+    fn is_too_slow(&self) -> bool {
+        self.too_slow_at.lock().is_some_and(|at| wire::clock::now() < at + TOO_SLOW_FOR)
     }
 }
 
@@ -123,6 +133,7 @@ impl ArchiveReader {
                 .or_else(|| hangs.then(|| NO_ANSWER.to_owned()))
                 .or_else(|| disk.not_mounted.get().cloned())
                 .or_else(|| refuses.then(|| DiskStatus::REFUSES.to_owned()))
+                .or_else(|| disk.is_too_slow().then(|| DiskStatus::TOO_SLOW.to_owned()))
                 .unwrap_or_default(),
             free_bytes: glance.map(|glance| glance.file_system.free_bytes),
             free_inodes: glance.and_then(|glance| glance.file_system.inodes).map(|inodes| inodes.free),

@@ -48,6 +48,11 @@ impl Inbox {
         Self { events, waker, next_tick: clock::now(), keyframes_us: (0, 0) }
     }
 
+    /// Whether the camera's task has to wait for room.
+    pub(super) fn is_full(&self) -> bool {
+        self.events.capacity() == 0
+    }
+
     /// Brings the next tick forward to this time since boot.
     pub(super) fn tick_by(&mut self, boot_us: u64) {
         let wait = Duration::from_micros(boot_us.saturating_sub(clock::boot_us()));

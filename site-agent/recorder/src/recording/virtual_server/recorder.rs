@@ -9,12 +9,13 @@ mod commits;
 mod holes;
 mod play_check;
 mod preview;
+mod slow_disk;
 mod writing;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use archive::ledger_ending;
 use archive::live::LiveSegments;
@@ -131,6 +132,8 @@ pub(super) struct Recorder {
     newest_synced_segment: Arc<AtomicU64>,
     /// The recorder has gone on without the sync of its last part.
     is_disk_slow: bool,
+    /// When the disk last held the recorder up until the camera's queue was full.
+    overrun_at: Option<Instant>,
     opened: UnixMicros,
     covered: UnixMicros,
     clock: ArrivalTime,
@@ -170,6 +173,7 @@ impl Recorder {
             unentered: VecDeque::new(),
             newest_synced_segment: Arc::default(),
             is_disk_slow: false,
+            overrun_at: None,
             opened: state.opened,
             covered: state.covered,
             clock: state.clock,
@@ -205,11 +209,15 @@ impl Recorder {
         }
         let mut inbox = Inbox::new(events.queue);
         while let Some(input) = inbox.next(self.next_frame_needed_boot_us()) {
+            let began = wire::clock::now();
             match input {
                 Input::Camera(event) => self.handle_camera_event(event),
                 Input::Tick => self.handle_tick(arrival_now()),
             }
             self.advance_commits(Duration::ZERO);
+            if inbox.is_full() {
+                self.note_full_queue(wire::clock::now().saturating_duration_since(began));
+            }
             if let Some(due_us) = self.holes.due_boot_us() {
                 inbox.tick_by(due_us);
             }
@@ -327,7 +335,8 @@ impl Recorder {
             }
             CameraEvent::Skipped { detail } => {
                 self.finish_closing(None);
-                let cause = (GapCause::LostPackets, detail.to_owned());
+                let cause =
+                    self.blame_disk_for_hole().unwrap_or_else(|| (GapCause::LostPackets, detail.to_owned()));
                 match self.segmenter.open_segment() {
                     Some(_) => self.hole_cause = Some(cause),
                     None => self.cause = cause,

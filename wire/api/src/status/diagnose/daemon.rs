@@ -95,6 +95,13 @@ fn disk(disk: &Disk) -> Option<Problem> {
     let (state, why) = match disk {
         Disk { given_up: true, away: 1.., .. } => ("was marked as lost", ""),
         Disk { given_up: false, in_use: false, .. } => ("is not used", disk.detail.as_str()),
+        Disk { in_use: true, .. } if disk.detail == Disk::TOO_SLOW => {
+            return Some(Problem {
+                consequence: "Frames are lost.".to_owned(),
+                advice: "Replace the disk with a faster one, or stop other programs that use it.".to_owned(),
+                ..Problem::new(Kind::Disk, &disk.dir, format!("disk {} is too slow", disk.dir), &disk.detail)
+            });
+        }
         Disk { in_use: true, .. } if disk.detail == Disk::REFUSES => {
             return Some(Problem {
                 consequence: "New footage goes to the other disks.".to_owned(),

@@ -378,3 +378,18 @@ fn frames_between_a_hole_and_the_next_keyframe_are_kept() {
     scene.send_live(10_300..12_000, 100);
     assert_eq!(scene.gaps(), [(2400, 10_300, GapCause::LostPackets)]);
 }
+
+#[test]
+fn a_hole_is_blamed_on_the_disk_only_if_that_has_let_the_queue_run_full() {
+    for (took_ms, cause, detail) in
+        [(10, GapCause::LostPackets, ""), (2000, GapCause::DiskFailed, api::status::Disk::TOO_SLOW)]
+    {
+        let mut scene = Scene::new();
+        scene.send_live(0..2500, 100);
+        scene.recorder.note_full_queue(Duration::from_millis(took_ms));
+        scene.lose_packets();
+        scene.send_live(10_000..12_000, 100);
+        assert_eq!(scene.archive.disk_status()[0].detail, detail);
+        assert_eq!(scene.gaps(), [(2400, 10_000, cause)]);
+    }
+}

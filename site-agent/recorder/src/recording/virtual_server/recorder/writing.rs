@@ -36,6 +36,15 @@ pub(super) struct OpenFile {
     cut_short: bool,
 }
 
+impl OpenFile {
+    /// Makes the status name the file's disk as too slow, unless that disk has refused a part, which is reported as such.
+    pub(super) fn note_too_slow(&self) {
+        if !self.cut_short {
+            self.file.note_too_slow();
+        }
+    }
+}
+
 impl Recorder {
     pub(super) fn handle_part(&mut self, part: SegmentPart) {
         if part.part == 0 {
@@ -66,6 +75,7 @@ impl Recorder {
         drop(status);
         if is_written && part.part > 0 {
             self.report_when_synced(&part);
+            self.note_lagging_syncs(part.last_arrival.wall);
             let line = self.states.handle_state(wire::clock::now(), State::Recorded);
             self.log_state(line);
         }
