@@ -44,6 +44,17 @@ fn a_killed_agent_loses_at_most_a_fragment_and_explains_the_gap() {
 
 #[test]
 fn the_frames_that_have_waited_for_a_frozen_agent_are_kept_and_hide_no_gap() {
+    freeze_agent_for(14);
+}
+
+#[test]
+#[ignore = "long: the same with a standstill that ends no session; ops/test.sh --long"]
+fn a_short_standstill_of_the_agent_hides_no_gap() {
+    freeze_agent_for(8);
+}
+
+/// The camera goes on sending for the first four seconds.
+fn freeze_agent_for(seconds: u64) {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 3.0)?;
@@ -56,13 +67,14 @@ fn the_frames_that_have_waited_for_a_frozen_agent_are_kept_and_hide_no_gap() {
         await_second(4)?;
         scene.rig.kill_cameras(0)?;
         let sent_s = wire::clock::wall().since(frozen).as_secs_f64();
-        await_second(14)?;
+        await_second(seconds)?;
         scene.rig.sites[0].agent.thaw()?;
         scene.rig.start_cameras(0)?;
         let back = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, back, 3.0)?;
 
-        let coverage = scene.coverage(Side::Site, 0, "till-1", (frozen, frozen + Duration::from_secs(14)))?;
+        let coverage =
+            scene.coverage(Side::Site, 0, "till-1", (frozen, frozen + Duration::from_secs(seconds)))?;
         let recorded_s = coverage["recorded_s"].as_f64().context("a timeline has a total")?;
         ensure!((recorded_s - sent_s).abs() < 1.5, "the camera has sent {sent_s} s: {coverage:#}");
         scene.rig.stop()

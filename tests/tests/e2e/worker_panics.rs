@@ -78,3 +78,27 @@ fn a_node_whose_quorum_has_panicked_says_so_and_ends_in_order() {
         scene.rig.stop()
     });
 }
+
+#[test]
+#[ignore = "long: a takeover, and perhaps the pause between two restarts; ops/test.sh --long"]
+fn a_standby_records_a_stream_again_after_its_recorder_has_panicked() {
+    play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
+        panic_at(scene, &[])?;
+        scene.start()?;
+        scene.await_protected(0)?;
+        scene.rig.sites[0].kill()?;
+        scene
+            .await_authority(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
+        scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 2.0)?;
+
+        let file = pause_file(&scene.file("panics"), "fragment/written");
+        std::fs::write(&file, "")?;
+        eventually("the recorder panics", PATIENCE, || {
+            let log = std::fs::read_to_string(scene.rig.hub_log())?;
+            ensure!(log.contains("asks for a panic at fragment/written"), "{log}");
+            Ok(())
+        })?;
+        std::fs::remove_file(file)?;
+        scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 2.0)
+    });
+}

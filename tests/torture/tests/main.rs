@@ -2,3 +2,4 @@
 
 mod control_log;
 mod short;
+mod slow_syncs;
