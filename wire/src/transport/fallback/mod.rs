@@ -1,13 +1,16 @@
 //! Connects to a hub node over UDP, or through a tunnel over TCP where UDP is blocked or slower.
 //!
 //! A connection moves between the two while it lasts, and its streams go on: `choice` finds the one that gets through,
-//! `contest` the faster one, `monitor` carries that out, and `socket` sends each packet the chosen way.
+//! `contest` the faster one, `monitor` carries that out, and `socket` sends each packet the chosen way. On a thin line,
+//! `port_choice` also moves it to new UDP `ports`, which a router may send over a better line.
 //!
 //! TCP is only used if UDP still fails after a tunnel has opened. Otherwise the end of every outage would be a race.
 
 mod choice;
 mod contest;
 mod monitor;
+mod port_choice;
+mod ports;
 mod socket;
 
 use std::net::SocketAddr;
@@ -32,6 +35,7 @@ use super::tls::{self, Protocol};
 use crate::congestion::delivery::ObservedFactory;
 
 use monitor::{Monitor, Tunnel};
+use ports::Ports;
 use socket::{FallbackSocket, Routing};
 
 /// A handshake over UDP that takes longer makes us open a tunnel.
@@ -197,7 +201,7 @@ impl Attempt<'_> {
 
     /// Each handshake has a new socket: after this machine's own address has changed, an older one may not work any more.
     fn bind(&self) -> Result<Arc<FallbackSocket>, EndpointError> {
-        let udp = endpoint::client_socket(self.dialer.egress, self.dialer.settings, self.dialer.quic)?;
+        let udp = Ports::open(self.dialer.egress, self.dialer.settings, self.dialer.quic)?;
         let (forced, meter) = (self.dialer.settings.carrier, self.dialer.egress.meter.clone());
         Ok(Arc::new(FallbackSocket::new(Routing::new(udp, self.address, forced, meter))))
     }

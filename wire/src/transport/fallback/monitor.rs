@@ -1,5 +1,5 @@
-//! Opens and closes the tunnel of a connection, and switches its socket, as [`CarrierChoice`] and
-//! [`SpeedContest`] decide.
+//! Opens and closes the tunnel of a connection, and switches its socket, as [`CarrierChoice`],
+//! [`SpeedContest`] and [`PortChoice`] decide.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 
 use super::choice::{CarrierChoice, Step, Traffic};
 use super::contest::SpeedContest;
+use super::port_choice::{PortChoice, PortStep};
 use super::socket::Routing;
 use crate::clock;
 use crate::transport::carrier::Carrier;
@@ -77,6 +78,7 @@ pub(super) struct Monitor {
     quic: QuicHandle,
     choice: CarrierChoice,
     contest: SpeedContest,
+    ports: PortChoice,
     /// Why the carrier was last changed, for the log.
     reason: &'static str,
     tunnel: Option<Tunnel>,
@@ -96,9 +98,21 @@ impl Monitor {
         let choice = CarrierChoice::new(clock::now(), tunnel.as_ref().map(|tunnel| tunnel.setup));
         let (shown, carrier) = watch::channel(choice.carrier());
         let contest = SpeedContest::new(clock::now(), ceiling);
+        let ports = PortChoice::new(clock::now());
         let reason = if routing.forced.is_some() { "it is configured" } else { UDP_BLOCKED };
         (
-            Self { routing, tcp, quic, choice, contest, reason, tunnel, opening: JoinSet::new(), shown },
+            Self {
+                routing,
+                tcp,
+                quic,
+                choice,
+                contest,
+                ports,
+                reason,
+                tunnel,
+                opening: JoinSet::new(),
+                shown,
+            },
             carrier,
         )
     }
@@ -123,6 +137,10 @@ impl Monitor {
         let (before, progress) = (self.choice.carrier(), self.routing.delivery.take_progress());
         let forced = self.routing.forced;
         let wished = forced.or_else(|| self.contest.update(now, before, progress));
+        let is_on_udp = before == Carrier::Udp && wished != Some(Carrier::Tcp);
+        if let Some(step) = self.ports.update(now, is_on_udp, progress, traffic.probe_answered) {
+            self.take_port_step(step);
+        }
         self.choice.wish(wished);
         let Some(step) = self.choice.update(now, traffic) else { return };
         self.take(step);
@@ -172,7 +190,20 @@ impl Monitor {
                 self.tunnel = None;
                 self.routing.send_through(None);
             }
-            Step::ProbeUdp => self.routing.probe_udp(),
+            Step::ProbeUdp => self.routing.probe_udp(&*self.routing.udp.used()),
+        }
+    }
+
+    fn take_port_step(&self, step: PortStep) {
+        tracing::debug!(hub = %self.routing.hub, ?step, "trying a new UDP port, since the line is too thin");
+        match step {
+            PortStep::Open => self.routing.udp.renew_other(),
+            PortStep::Probe => {
+                if let Some(other) = self.routing.udp.other() {
+                    self.routing.probe_udp(&*other);
+                }
+            }
+            PortStep::Move | PortStep::MoveBack => self.routing.udp.swap(),
         }
     }
 

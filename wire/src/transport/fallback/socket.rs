@@ -13,6 +13,7 @@ use quinn::{AsyncUdpSocket, UdpPoller};
 use tokio::task::JoinSet;
 
 use super::choice::Traffic;
+use super::ports::Ports;
 use crate::congestion::Delivery;
 use crate::transport::carrier::{Carrier, as_ipv6};
 use crate::transport::meter::ByteMeter;
@@ -30,7 +31,7 @@ const PROBE_BYTES: usize = 1200;
 /// What the socket shares with its monitor.
 #[derive(Debug)]
 pub(super) struct Routing {
-    udp: Arc<dyn AsyncUdpSocket>,
+    pub(super) udp: Ports,
     /// As it was dialled.
     pub(super) hub: SocketAddr,
     /// With the hub's address as the UDP socket reports it.
@@ -56,13 +57,8 @@ struct State {
 }
 
 impl Routing {
-    pub(super) fn new(
-        udp: Arc<dyn AsyncUdpSocket>,
-        hub: SocketAddr,
-        forced: Option<Carrier>,
-        meter: ByteMeter,
-    ) -> Arc<Self> {
-        let is_ipv6 = udp.local_addr().is_ok_and(|local| local.is_ipv6());
+    pub(super) fn new(udp: Ports, hub: SocketAddr, forced: Option<Carrier>, meter: ByteMeter) -> Arc<Self> {
+        let is_ipv6 = udp.used().local_addr().is_ok_and(|local| local.is_ipv6());
         let ends = Ends { remote: if is_ipv6 { as_ipv6(hub).into() } else { hub }, local: None };
         let (inbox_sender, inbox) = Inbox::new(INBOX_PACKETS);
         Arc::new(Self {
@@ -98,19 +94,19 @@ impl Routing {
     }
 
     /// Asks over UDP for an unknown version of QUIC. A hub answers with its versions, and keeps no state (RFC 9000, 6).
-    pub(super) fn probe_udp(&self) {
+    pub(super) fn probe_udp(&self, from: &dyn AsyncUdpSocket) {
         let mut contents = [0; PROBE_BYTES];
         contents[..PROBE_HEADER.len()].copy_from_slice(&PROBE_HEADER);
         let destination = self.ends.remote;
         let probe =
             Transmit { destination, ecn: None, contents: &contents, segment_size: None, src_ip: None };
-        let _ = self.send_udp(&probe); // counts as unanswered
+        let _ = self.send_udp(from, &probe); // counts as unanswered
     }
 
     /// Where only TCP is allowed, a packet that finds no tunnel is lost, and QUIC repeats its content.
-    fn send_udp(&self, transmit: &Transmit<'_>) -> io::Result<()> {
+    fn send_udp(&self, from: &dyn AsyncUdpSocket, transmit: &Transmit<'_>) -> io::Result<()> {
         if self.forced != Some(Carrier::Tcp) {
-            self.udp.try_send(transmit)?;
+            from.try_send(transmit)?;
             let bytes = transmit.contents.len();
             self.meter.add_udp(transmit.destination, bytes, transmit.segment_size.unwrap_or(bytes));
         }
@@ -154,14 +150,15 @@ impl FallbackSocket {
 
 impl AsyncUdpSocket for FallbackSocket {
     fn create_io_poller(self: Arc<Self>) -> Pin<Box<dyn UdpPoller>> {
-        Box::pin(Poller { udp: self.routing.udp.clone().create_io_poller(), routing: self.routing.clone() })
+        let socket = self.routing.udp.used();
+        Box::pin(Poller { udp: socket.clone().create_io_poller(), socket, routing: self.routing.clone() })
     }
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
         let mut state = self.routing.state.lock();
         match &state.tunnel {
             Some(outbox) => outbox.put(transmit),
-            None => self.routing.send_udp(transmit)?,
+            None => self.routing.send_udp(&*self.routing.udp.used(), transmit)?,
         }
         state.unanswered = state.unanswered.saturating_add(1);
         Ok(())
@@ -187,30 +184,37 @@ impl AsyncUdpSocket for FallbackSocket {
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.routing.udp.local_addr()
+        self.routing.udp.used().local_addr()
     }
 
     fn max_transmit_segments(&self) -> usize {
-        self.routing.udp.max_transmit_segments()
+        self.routing.udp.used().max_transmit_segments()
     }
 
     fn max_receive_segments(&self) -> usize {
-        self.routing.udp.max_receive_segments()
+        self.routing.udp.used().max_receive_segments()
     }
 
     fn may_fragment(&self) -> bool {
-        self.routing.udp.may_fragment()
+        self.routing.udp.used().may_fragment()
     }
 }
 
 #[derive(Debug)]
 struct Poller {
     routing: Arc<Routing>,
+    /// The socket that `udp` waits for.
+    socket: Arc<dyn AsyncUdpSocket>,
     udp: Pin<Box<dyn UdpPoller>>,
 }
 
 impl UdpPoller for Poller {
     fn poll_writable(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let used = self.routing.udp.used();
+        if !Arc::ptr_eq(&used, &self.socket) {
+            self.udp = used.clone().create_io_poller();
+            self.socket = used;
+        }
         let room = self.routing.state.lock().tunnel.as_ref().map(|outbox| outbox.poll_room(cx));
         room.map_or_else(|| self.udp.as_mut().poll_writable(cx), |room| room.map(Ok))
     }
