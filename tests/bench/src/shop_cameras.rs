@@ -5,6 +5,7 @@
 //! shows that in the numbers of its packets.
 
 use std::net::Ipv4Addr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,6 +38,8 @@ const PAYLOAD_BYTES: usize = 16_000;
 /// How long a picture waits for room in the socket, which holds about as much again.
 const HELD: Duration = Duration::from_secs(1);
 const STAMP_DIGITS: usize = 16;
+/// In rain, pictures are so many times as large.
+const RAIN_FACTOR: usize = 10;
 /// The last byte of the first camera's address.
 const FIRST_HOST: u8 = 101;
 
@@ -59,6 +62,8 @@ pub(crate) struct Model<'a> {
     pub(crate) keyframe_s: u32,
     /// The user and the password that they demand, with a colon between them.
     pub(crate) login: Option<&'a str>,
+    /// When it rains. It may be empty.
+    pub(crate) rain: Range<UnixMicros>,
 }
 
 /// The address of the camera with this index, in the /24 of `neighbour`.
@@ -76,7 +81,8 @@ impl Stream {
 impl Cameras {
     /// Serves every camera at every address of a network namespace.
     pub(crate) fn start(namespace: &str, model: &Model<'_>) -> anyhow::Result<Self> {
-        let &Model { streams, keyframe_s, login } = model;
+        let &Model { streams, keyframe_s, login, .. } = model;
+        let rain = model.rain.clone();
         let login: Option<Arc<str>> = login.map(|login| format!("Basic {}", BASE64.encode(login)).into());
         let clips = streams.iter().map(|stream| Ok((*stream, padded_clip(*stream, keyframe_s)?)));
         let clips: Arc<[(Stream, Clip)]> = clips.collect::<anyhow::Result<_>>()?;
@@ -90,7 +96,9 @@ impl Cameras {
         runtime.spawn(async move {
             loop {
                 match listener.accept().await {
-                    Ok((socket, _)) => drop(tokio::spawn(serve(socket, clips.clone(), login.clone()))),
+                    Ok((socket, _)) => {
+                        drop(tokio::spawn(serve(socket, clips.clone(), login.clone(), rain.clone())))
+                    }
                     Err(error) => return eprintln!("the cameras take no more connections: {error}"),
                 }
             }
@@ -122,6 +130,7 @@ async fn serve(
     mut socket: TcpStream,
     clips: Arc<[(Stream, Clip)]>,
     login: Option<Arc<str>>,
+    rain: Range<UnixMicros>,
 ) -> anyhow::Result<()> {
     socket.set_nodelay(true)?;
     let mut received = Vec::with_capacity(512);
@@ -152,7 +161,8 @@ async fn serve(
                     CAMERAS.iter().position(|camera| url.contains(camera)).context("no such camera")?;
                 // Linux doubles it.
                 SockRef::from(&socket).set_send_buffer_size(stream.kbit as usize * 125 / 2)?;
-                session = Some(Session::new(&clip.pictures, camera, wall()));
+                session =
+                    Some(Session { rain: rain.clone(), ..Session::new(&clip.pictures, camera, wall()) });
             } else if request.starts_with("TEARDOWN ") || request.starts_with("PAUSE ") {
                 session = None;
             }
@@ -166,6 +176,7 @@ struct Session<'a> {
     /// When the camera took its frame 0. It spreads the cameras' keyframes evenly.
     phase_us: i64,
     shows_skips: bool,
+    rain: Range<UnixMicros>,
     next_frame: usize,
     next_packet: u16,
 }
@@ -174,8 +185,14 @@ impl<'a> Session<'a> {
     /// Begins with the camera's next keyframe.
     fn new(pictures: &'a [Vec<u8>], camera: usize, now: UnixMicros) -> Self {
         let phase_us = FRAME_US * (pictures.len() * camera) as i64 / CAMERAS.len() as i64;
-        let mut session =
-            Self { pictures, phase_us, shows_skips: camera % 2 == 1, next_frame: 0, next_packet: 0 };
+        let mut session = Self {
+            pictures,
+            phase_us,
+            shows_skips: camera % 2 == 1,
+            rain: now..now,
+            next_frame: 0,
+            next_packet: 0,
+        };
         session.skip_to_keyframe(now);
         session
     }
@@ -198,7 +215,9 @@ impl<'a> Session<'a> {
             return Vec::new();
         }
         let picture = &self.pictures[self.next_frame % self.pictures.len()];
-        let body = [&picture[1..], format!("{:0STAMP_DIGITS$}", taken.0).as_bytes()].concat();
+        let times = if self.rain.contains(&taken) { RAIN_FACTOR } else { 1 };
+        let body =
+            [&picture[1..].repeat(times)[..], format!("{:0STAMP_DIGITS$}", taken.0).as_bytes()].concat();
         let count = body.len().div_ceil(PAYLOAD_BYTES);
         let ticks = (self.next_frame * (90_000 / FRAMES_PER_S)) as u32;
         let mut packets = Vec::with_capacity(body.len() + 18 * count);

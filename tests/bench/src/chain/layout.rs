@@ -4,6 +4,7 @@
 //! translation and a modem. The datacenter has a route to a shop's cameras, as through a VPN, unless the shop has a gateway.
 
 use std::net::Ipv4Addr;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -172,7 +173,8 @@ impl Workshop<'_> {
             cameras_network.ip(&format!("address add {}/24 dev uplink", address_of(index, inside(9))))?;
         }
         let login = format!("{CAMERA_USER}:{CAMERA_PASSWORD}");
-        let model = Model { streams: &[MAIN, SUB], keyframe_s: 1, login: Some(&login) };
+        let model =
+            Model { streams: &[MAIN, SUB], keyframe_s: 1, login: Some(&login), rain: Range::default() };
         let cameras = Cameras::start(&namespace(&cameras_name), &model)?;
 
         let recorder = self.host(id.clone(), Role::Recorder, inside(2), &router)?;

@@ -36,6 +36,7 @@ use watch::Shop;
 
 const NODES: usize = 3;
 const PATIENCE: Duration = Duration::from_secs(60);
+const RAIN_AFTER: Duration = Duration::from_secs(15);
 const TILL_MS: Aim = Aim::AtMost(50.0);
 
 #[derive(clap::Args)]
@@ -55,6 +56,9 @@ pub(crate) struct Args {
     /// The seconds between a camera's keyframes
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u32).range(1..=10))]
     keyframe_s: u32,
+    /// The seconds of a shower, in which all streams have ten times their rates. It begins 15 s after the start, so add it to --warm-s
+    #[arg(long, default_value_t = 0, value_parser = value_parser!(u64).range(..=600))]
+    rain_s: u64,
     /// How the standby reaches the cameras once the recorder is killed
     #[arg(long, value_enum, default_value = "route")]
     takeover: TakeoverBy,
@@ -135,7 +139,9 @@ fn run_on<N: Network>(network: N, dir: &Path, args: &Args) -> anyhow::Result<Fin
     let site = &rig.sites[0];
     let lan = site.lan.as_ref().context("a shop has a LAN")?;
     let streams: &[Stream] = if args.no_sub { &[MAIN] } else { &[MAIN, SUB] };
-    let model = Model { streams, keyframe_s: args.keyframe_s, login: None };
+    let rain_begins = wall() + RAIN_AFTER;
+    let rain = rain_begins..rain_begins + Duration::from_secs(args.rain_s);
+    let model = Model { streams, keyframe_s: args.keyframe_s, login: None, rain };
     let _cameras = Cameras::start(&lan.cameras.namespace, &model)?;
     let sections = place_cameras(&lan.cameras, streams)?;
     site.change(|text| format!("{text}{sections}"))?;
