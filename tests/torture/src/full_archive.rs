@@ -82,6 +82,18 @@ fn filled_during_a_commit(
     assert!(report.ok && report.segments == 3, "{:?}", report.bad);
 }
 
+/// This disk can't allocate. A byte for each block would leave zeros, and keep a daemon from stopping for as long as it takes.
+#[test]
+fn a_disk_that_cannot_allocate_gets_its_ballast_in_whole_writes() {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Disk::mount(&dir.path().join("disk"), 1 << 30).unwrap();
+    let archive = Archive::open(disk.at()).unwrap();
+    archive.disk_space().ensure_ballast_file(MIB).unwrap();
+    let ballast = std::fs::read(disk.at().join("ballast")).unwrap();
+    assert_eq!(ballast.len() as u64, MIB);
+    assert!(ballast.chunks(4096).all(|block| block.iter().any(|byte| *byte != 0)));
+}
+
 #[test]
 fn a_full_disk_during_an_index_write_releases_the_ballast() {
     let dir = tempfile::tempdir().unwrap();

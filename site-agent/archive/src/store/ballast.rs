@@ -3,9 +3,10 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+
+use rustix::fs::{FallocateFlags, fallocate};
 
 #[derive(Clone)]
 pub(super) struct Ballast {
@@ -74,14 +75,9 @@ impl Ballast {
     }
 }
 
-#[allow(unsafe_code)]
+/// Where the file system lacks this call, `posix_fallocate` would write to each block by itself, which takes minutes over a network.
 fn allocate(file: &File, bytes: u64) -> io::Result<()> {
-    let bytes = libc::off_t::try_from(bytes).unwrap_or(libc::off_t::MAX);
-    // SAFETY: the descriptor is open as long as `file` is borrowed; no memory is passed.
-    match unsafe { libc::posix_fallocate(file.as_raw_fd(), 0, bytes) } {
-        0 => Ok(()),
-        error => Err(io::Error::from_raw_os_error(error)),
-    }
+    Ok(fallocate(file, FallocateFlags::empty(), 0, bytes)?)
 }
 
 #[cfg(test)]
@@ -92,7 +88,7 @@ mod tests {
 
     const BYTES: u64 = 1 << 20;
 
-    /// No ZFS and no NFS here: their answers to `posix_fallocate` are injected.
+    /// No ZFS and no NFS here: their answers to `fallocate` are injected.
     #[test]
     fn where_nothing_is_allocated_in_advance_the_ballast_is_incompressible() {
         let like_zfs: fn(&File, u64) -> io::Result<()> = |file, bytes| file.set_len(bytes);
