@@ -177,6 +177,11 @@ impl ControlLog {
         }
     }
 
+    /// Whether this node has lately led a majority, or heard from a leader. A follower goes on naming one that it can't reach.
+    pub fn has_heard_leader(&self) -> bool {
+        self.watched().had_leader_within(self.timing().propose)
+    }
+
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.0.watched.leadership.subscribe()
     }

@@ -51,7 +51,7 @@ impl ControlLog {
     /// been without a majority refuses at once.
     fn expects_leader(&self, began: Instant) -> bool {
         let RaftTimeouts { propose, election_max, .. } = *self.timing();
-        self.watched().had_leader_within(propose) && wire::clock::since(began) + election_max < propose
+        self.has_heard_leader() && wire::clock::since(began) + election_max < propose
     }
 
     async fn propose_somewhere(&self, command: ControlCommand) -> Result<CommittedProposal, ProposeError> {

@@ -57,6 +57,8 @@ enum Phase {
         cameras: BTreeMap<CameraId, StreamRole>,
         /// Another host has asked for it, and has counted it.
         is_spare: bool,
+        /// The recorder's process has ended, so nobody else has these frames.
+        is_closed: bool,
     },
 }
 
@@ -90,12 +92,20 @@ impl HeadStart {
     pub(super) fn handle_lateness(&mut self, late_at: BootInstant) {
         self.late_at = self.late_at.max(Some(late_at));
         if let Phase::Running { since, until, .. } = &mut self.phase {
-            *until = (late_at + LENGTH_MAX).clamp(*until, *since + LATE_LENGTH_MAX);
+            *until = (late_at + LENGTH_MAX).min(*since + LATE_LENGTH_MAX).max(*until);
+        }
+        self.handle_undecided(late_at);
+    }
+
+    /// The quorum couldn't have decided yet at this time. Frames that a dead recorder lacks are kept for as long as that goes on.
+    pub(super) fn handle_undecided(&mut self, at: BootInstant) {
+        if let Phase::Running { until, is_closed: true, .. } = &mut self.phase {
+            *until = (at + LENGTH_MAX).max(*until);
         }
     }
 
     pub(super) fn handle_connection_closed(&mut self) {
-        if let Phase::Listening { is_closed, .. } = &mut self.phase {
+        if let Phase::Listening { is_closed, .. } | Phase::Running { is_closed, .. } = &mut self.phase {
             *is_closed = true;
         }
     }
@@ -191,7 +201,9 @@ impl HeadStart {
         cameras: BTreeMap<CameraId, StreamRole>,
         is_spare: bool,
     ) {
-        self.phase = Phase::Running { since: now, until: now + LENGTH_MAX, cameras, is_spare };
+        // A spare one is asked for only after a closed connection.
+        let is_closed = is_spare || matches!(self.phase, Phase::Listening { is_closed: true, .. });
+        self.phase = Phase::Running { since: now, until: now + LENGTH_MAX, cameras, is_spare, is_closed };
     }
 
     pub(super) fn is_spare(&self) -> bool {

@@ -153,6 +153,9 @@ pub(super) async fn run(
             _ = looks.tick() => {
                 service::failpoint::reached("quorum/tick");
                 task.check_disk(&log);
+                if let Some(standby) = task.standby.as_ref().filter(|_| !log.has_heard_leader()) {
+                    standby.handle_leaderless();
+                }
                 task.node.handle_connections(boot(), task.peers.connected());
                 task.update_cameras();
                 task.register.handle_lines(boot(), &task.sites.lines(), load.is_overloaded(), &task.state);

@@ -114,6 +114,8 @@ struct Shared {
     beats: mpsc::Sender<(SiteId, Heartbeat)>,
     head_starts: mpsc::Sender<(SiteId, AheadStreams)>,
     sites: Mutex<BTreeMap<SiteId, SiteHandle>>,
+    /// When this node last knew of no leader.
+    leaderless_at: Mutex<Option<BootInstant>>,
 }
 
 /// Data exchanged with the task of one site.
@@ -157,7 +159,14 @@ impl StandbyHost {
         let (beats, beats_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
         let (head_starts, head_starts_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
         let (states, followed) = watch::channel(Arc::<ControlState>::default());
-        let shared = Arc::new(Shared { options, answers, beats, head_starts, sites: Mutex::default() });
+        let shared = Arc::new(Shared {
+            options,
+            answers,
+            beats,
+            head_starts,
+            sites: Mutex::default(),
+            leaderless_at: Mutex::default(),
+        });
         let task = workers.spawn_graceful("standbys", |worker| supervise(shared.clone(), followed, worker));
         (
             Self { states, shared, task },
@@ -172,6 +181,11 @@ impl StandbyHost {
     /// Takes in the control log's state, as applied by this node.
     pub fn handle_state(&self, state: Arc<ControlState>) {
         self.states.send_replace(state);
+    }
+
+    /// This node hears from no leader, so no verdict can reach it.
+    pub fn handle_leaderless(&self) {
+        *self.shared.leaderless_at.lock() = Some(boot());
     }
 
     /// This node has received a heartbeat of the site's own recorder.

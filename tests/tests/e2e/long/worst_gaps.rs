@@ -1,9 +1,9 @@
-//! Goal 3 of `docs/design/quorum.md`, where a standby first has to move to another node.
+//! Goal 3 of `docs/design/quorum.md`, where a standby first has to move to another node, or to wait for a majority.
 
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::cluster::{Cluster, Layout, play_in, play_with};
+use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_in, play_with};
 use holdfast_tests::scene::PATIENCE;
 use testbed::rig::eventually;
 use wire::UnixMicros;
@@ -62,5 +62,31 @@ fn a_site_is_protected_again_after_its_standby_has_died_with_the_leader_of_five_
             Ok(())
         })?;
         ensure_in_time(died)
+    });
+}
+
+#[test]
+#[ignore = "long"]
+fn a_dead_recorders_cameras_are_kept_for_as_long_as_the_hub_has_no_majority() {
+    const WITHOUT_MAJORITY: Duration = Duration::from_secs(35);
+    play_with(Layout { hubs: 3, sites: 1, ..Layout::default() }, |cluster| {
+        let standby = cluster.standby_node(0)?;
+        let others = || (0..3).filter(|node| *node != standby).map(|node| &cluster.hubs[node]);
+        others().try_for_each(|node| node.kill().map(drop))?;
+        let died = cluster.sites[0].kill()?;
+        // This waits for something that must not happen: after a silence, a head start ends within 20 s.
+        std::thread::sleep(WITHOUT_MAJORITY);
+        others().try_for_each(|node| node.start())?;
+        cluster.await_standby((standby, 0))?;
+        let until = died + WITHOUT_MAJORITY;
+        let path = format!("/sites/shop-1/cameras/{CAMERA}/coverage?from={}&to={}", died.0, until.0);
+        eventually("the hub has the time without a majority", PATIENCE, || {
+            let coverage = cluster.hubs[standby].get(&path)?;
+            ensure!(
+                coverage["recorded_s"].as_f64() > Some(WITHOUT_MAJORITY.as_secs_f64() - 3.0),
+                "{coverage}"
+            );
+            Ok(())
+        })
     });
 }

@@ -89,6 +89,8 @@ pub struct StandbyRunner {
     may_start_ahead: bool,
     /// Whether it would if the host that should were lost too.
     is_spare: bool,
+    /// Whether the nodes are being asked about the site's own recorder.
+    is_suspect: bool,
     rules: BugInjection,
 }
 
@@ -135,6 +137,7 @@ impl StandbyRunner {
             head_start: HeadStart::default(),
             may_start_ahead: false,
             is_spare: false,
+            is_suspect: false,
             rules: BugInjection::default(),
         }
     }
@@ -158,6 +161,7 @@ impl StandbyRunner {
         self.is_spare = expected.is_some()
             && !self.may_start_ahead
             && state.backup_prober(&self.site) == Some(&self.host);
+        self.is_suspect = site.is_some_and(|site| site.authority == AuthorityState::Suspect);
         if let Some(site) = site {
             if self.config != site.config_version() {
                 self.config = site.config_version();
@@ -214,6 +218,11 @@ impl StandbyRunner {
         self.head_start.handle_lateness(late_at);
     }
 
+    /// This host knew of no leader at that time, so no verdict could have reached it.
+    pub fn handle_leaderless(&mut self, at: BootInstant) {
+        self.head_start.handle_undecided(at);
+    }
+
     /// Whether a silence of the site's own recorder may be this host's own.
     pub fn is_silence_excused(&self, now: BootInstant) -> bool {
         self.head_start.is_silence_excused(now)
@@ -226,6 +235,9 @@ impl StandbyRunner {
         probes: &CameraProbeResults,
         is_left_out: impl Fn(&CameraId, StreamRole) -> bool,
     ) -> Option<StandbyAction> {
+        if self.is_suspect {
+            self.head_start.handle_undecided(now);
+        }
         if self.head_start.is_overdue(now) || self.is_ahead_in_vain() {
             return self.head_start.give_up(now).then_some(StandbyAction::DropHeadStart);
         }

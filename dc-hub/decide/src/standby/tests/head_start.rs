@@ -252,6 +252,53 @@ fn it_outlasts_the_wait_of_a_late_node() {
 }
 
 #[test]
+fn after_a_closed_connection_it_lasts_until_the_quorum_has_decided() {
+    let waits: [fn(&mut Hub); 3] = [
+        |hub| hub.runner.handle_lateness(hub.now),
+        |hub| hub.runner.handle_leaderless(hub.now),
+        |hub| {
+            if hub.log.state.site(&site(1)).unwrap().round.is_none() {
+                hub.round();
+            }
+        },
+    ];
+    for wait in waits {
+        let mut hub = Hub::heard(Log::fleet(1));
+        hub.runner.handle_connection_closed();
+        assert_eq!(hub.review(ms(1)), both());
+        for _ in 0..3_600 {
+            wait(&mut hub);
+            assert_eq!(hub.review(secs(1)), None);
+        }
+        assert_eq!(hub.beat(), Some(StandbyAction::DropHeadStart));
+    }
+}
+
+#[test]
+fn it_ends_if_the_quorum_hears_the_recorder_or_sees_no_reason_to_ask() {
+    for is_asked in [true, false] {
+        let mut hub = Hub::heard(Log::fleet(1));
+        hub.runner.handle_connection_closed();
+        assert_eq!(hub.review(ms(1)), both());
+        if is_asked {
+            let round = hub.round();
+            assert_eq!(hub.review(secs(60)), None);
+            let path = wan();
+            hub.must(ControlCommand::VoteHeard { site: site(1), round, voter: NodeId(3), path });
+        }
+        assert_eq!(hub.review(secs(20)), Some(StandbyAction::DropHeadStart));
+    }
+}
+
+#[test]
+fn a_mere_silence_does_not_make_it_last_without_a_leader() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    assert_eq!(hub.review(secs(1)), both());
+    hub.runner.handle_leaderless(hub.now + secs(20));
+    assert_eq!(hub.review(secs(20)), Some(StandbyAction::DropHeadStart));
+}
+
+#[test]
 fn a_second_host_keeps_what_the_line_can_carry_twice_until_a_host_has_authority() {
     let spare_streams = |megabit: u64| {
         let mut log = Log::fleet(1);

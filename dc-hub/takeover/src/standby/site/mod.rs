@@ -77,7 +77,7 @@ pub(super) async fn run(
     loop {
         task.follow_routes();
         task.run_actions().await;
-        task.follow_load();
+        task.follow_delays();
         task.review_head_start();
         task.follow_modules();
         let step = task.set_probe_pace().min(task.next_step()).min(task.modules.next_step());
@@ -210,7 +210,7 @@ impl SiteTask {
 
     /// Acts on what this node has heard of the site's own recorder and from other nodes. That may begin or drop a head start.
     fn handle_signs(&mut self, signs: RecorderSigns) {
-        self.follow_load();
+        self.follow_delays();
         self.make_room_for_standby(&signs);
         if let Some((at, lost)) = signs.heartbeat.clone().filter(|(at, _)| self.last_heartbeat != Some(*at)) {
             self.make_room_for_site(&signs);
@@ -238,10 +238,13 @@ impl SiteTask {
         self.follow_head_start(action);
     }
 
-    /// Tells the runner when this host was last behind with its work, which can delay heartbeats.
-    fn follow_load(&mut self) {
+    /// Tells the runner when this host was last behind with its work, or without a leader. Both delay a verdict.
+    fn follow_delays(&mut self) {
         if let Some(behind_at) = self.shared.options.load.behind_at() {
             self.runner.handle_lateness(behind_at);
+        }
+        if let Some(at) = *self.shared.leaderless_at.lock() {
+            self.runner.handle_leaderless(at);
         }
     }
 
