@@ -209,6 +209,11 @@ impl NodeLoad {
         self.lateness.lock().overloaded_since(boot()).is_some()
     }
 
+    /// Whether it has been holding footage back for some seconds.
+    pub fn keeps_holding_back(&self) -> bool {
+        self.lateness.lock().holding_back.is_some_and(|spell| spell.overloaded_since(boot()).is_some())
+    }
+
     /// Since when it keeps being late, or keeps holding footage back so as not to be.
     pub fn overloaded_since(&self) -> Option<UnixMicros> {
         let now = boot();

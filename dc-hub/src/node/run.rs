@@ -369,13 +369,15 @@ impl Node {
         let fetch_requests =
             FetchRequests::open(archive.read_only(), tails, policies.clone(), config.vault.dir.clone());
         let sites = Arc::<SiteRegistry>::default();
+        let load = NodeLoad::start(quic.threads(), &self.workers);
         Ok(Downlink {
             vault: self.vault.clone(),
             live: self.live.clone(),
             sites: sites.clone(),
             gateways: self.gateways.clone(),
             intake: HeartbeatService::new(site_messages, self.site_authority.clone(), sites, accepted)
-                .with_camera_lists(self.camera_lists.clone()),
+                .with_camera_lists(self.camera_lists.clone())
+                .with_load(load.clone()),
             node: config.hub.name.clone(),
             limits: config.limits.clone(),
             connection_limits: ConnectionLimits::default(),
@@ -393,7 +395,7 @@ impl Node {
             storage: None,
             updates: None,
             quic: quic.clone(),
-            load: NodeLoad::start(quic.threads(), &self.workers),
+            load,
             workers: self.workers.clone(),
         })
     }

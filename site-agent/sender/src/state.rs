@@ -71,7 +71,12 @@ impl UplinkStatus {
 
     /// What is known of the line to the hub and of the streams that fit it, as of the last connection.
     pub fn line(&self) -> Option<wire::proto::LineReport> {
-        self.line.lock().report
+        self.line.lock().reports.present()
+    }
+
+    /// The hub's node has said that it lets footage wait, for which the line isn't to blame.
+    pub fn note_held_back(&self) {
+        self.line.lock().reports.note_held_back(wire::clock::now());
     }
 
     pub(crate) fn line_state(&self) -> MutexGuard<'_, LineState> {

@@ -202,6 +202,10 @@ impl HeartbeatBuilder {
         }
     }
 
+    pub(super) fn uplink(&self) -> &UplinkStatus {
+        &self.uplink
+    }
+
     pub(super) fn colocated_recorders(&self) -> Option<&dyn ColocatedRecorders> {
         self.hosted.as_deref()
     }

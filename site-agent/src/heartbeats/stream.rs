@@ -172,6 +172,9 @@ fn handle_message(
             heartbeats.gateway.lock().handle_ack(wire::clock::now(), ack.has_gateway);
             open_path.acked(ack.number);
             heartbeats.position.note(ack.position, false);
+            if ack.holds_back {
+                heartbeats.configured().facts.uplink().note_held_back();
+            }
             if !ack.turned_away.is_empty()
                 && let Some(hosted) = heartbeats.configured().facts.colocated_recorders()
             {

@@ -30,6 +30,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use bytes::Bytes;
+use cluster::load::NodeLoad;
 use cluster::positions::{SitePositions, is_of_earlier_generation};
 use cluster::sites::{REPORTS_MAX, SiteRegistry};
 use cluster::time::NodeClock;
@@ -107,6 +108,7 @@ pub struct HeartbeatService {
     camera_lists: Arc<CameraLists>,
     witnessed: Arc<WitnessedRecorders>,
     turned_away: Arc<Mutex<TurnedAway>>,
+    load: NodeLoad,
     /// The runtime for disk access, since heartbeats may be handled on threads that must not block.
     work: Handle,
 }
@@ -134,8 +136,15 @@ impl HeartbeatService {
             camera_lists: Arc::default(),
             witnessed: Arc::default(),
             turned_away: Arc::default(),
+            load: NodeLoad::default(),
             work: Handle::current(),
         }
+    }
+
+    /// Tells sites when this node holds their footage back.
+    #[must_use]
+    pub fn with_load(self, load: NodeLoad) -> Self {
+        Self { load, ..self }
     }
 
     /// Stores the camera lists of sites there.
@@ -320,6 +329,7 @@ impl HeartbeatService {
                     position,
                     problems,
                     turned_away,
+                    holds_back: session && self.load.keeps_holding_back(),
                     takes_compressed: history.is_empty(),
                 };
                 write_message(send, hub_message::Kind::BeatAck(ack)).await?;

@@ -1,9 +1,11 @@
-//! What a sender knows about its line: `meter` has the line's rate, and `admission` chooses the segments that go live.
+//! What a sender knows about its line: `meter` has the line's rate, `admission` chooses the segments that go live, and `reports` says
+//! what the status shows of both.
 //!
 //! `docs/design/thin-lines.md` has the reasons.
 
 mod admission;
 mod meter;
+mod reports;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +20,7 @@ use admission::Admission;
 pub(crate) use admission::{Conditions, Rank, RecordedPart};
 use meter::LineMeter;
 pub(crate) use meter::Sample;
+use reports::LineReports;
 
 /// The streams that have had to share a thin line in this run, and whether each is the smallest of a camera that has several.
 pub(crate) type ContendingStreams = BTreeMap<StreamId, bool>;
@@ -29,7 +32,7 @@ pub(crate) struct LineState {
     pub(crate) admission: Admission,
     /// What probes have sent in this run.
     pub(crate) filler_bytes: u64,
-    pub(crate) report: Option<proto::LineReport>,
+    pub(crate) reports: LineReports,
 }
 
 impl LineState {
@@ -66,14 +69,18 @@ impl LineState {
         let measured = self.meter(path).reported();
         let fit = self.admission.fit(measured.map(|measured| settings.stream_rate(measured.rate)));
         let count = |cameras: usize| u32::try_from(cameras).unwrap_or(u32::MAX);
-        self.report = Some(proto::LineReport {
-            measured_rate: measured.map_or(0, |measured| (8.0 * measured.rate) as u64),
-            is_lower_bound: measured.is_some_and(|measured| measured.is_lower_bound),
-            limit: ceiling.map(|ceiling| settings.line_rate_bits(ceiling as f64).round() as u64),
-            wanted_rate: (8.0 * fit.wanted) as u64,
-            cameras: count(fit.cameras),
-            cameras_live: count(fit.live),
-            cameras_in_full: count(fit.in_full),
-        });
+        self.reports.update(
+            clock::now(),
+            path,
+            proto::LineReport {
+                measured_rate: measured.map_or(0, |measured| (8.0 * measured.rate) as u64),
+                is_lower_bound: measured.is_some_and(|measured| measured.is_lower_bound),
+                limit: ceiling.map(|ceiling| settings.line_rate_bits(ceiling as f64).round() as u64),
+                wanted_rate: (8.0 * fit.wanted) as u64,
+                cameras: count(fit.cameras),
+                cameras_live: count(fit.live),
+                cameras_in_full: count(fit.in_full),
+            },
+        );
     }
 }
