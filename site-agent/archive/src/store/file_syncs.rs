@@ -16,6 +16,11 @@ use service::failpoint;
 /// The thread only waits. A small stack matters to an agent that locks its memory.
 const STACK_BYTES: usize = 256 << 10;
 
+/// A disk is slow after a sync that took this long. Its next sync begins once nothing has been written for as long again.
+const SLOW_SYNC: Duration = Duration::from_millis(100);
+/// How often that sync is put off at most.
+const PAUSES_MAX: usize = 5;
+
 type Listener = Box<dyn FnOnce() + Send>;
 
 #[derive(Clone)]
@@ -38,6 +43,8 @@ struct Progress {
     folder: Option<PathBuf>,
     /// Whether a thread is syncing.
     is_running: bool,
+    /// Whether the last sync was slow.
+    is_slow: bool,
     /// The error of a sync. None follows it, since the kernel may have dropped what it couldn't write.
     failure: Option<io::Error>,
     /// Who waits for which length, the shortest first.
@@ -80,7 +87,7 @@ impl FileSyncs {
     }
 
     /// Has the file synced up to `length`, and returns whether that was done within `patience`. Without one, it waits for as long as
-    /// the disk answers. After a timeout, it may be called again.
+    /// the disk answers. With one, it doesn't wait for a disk that is known to be slow. After a timeout, it may be called again.
     pub(super) fn sync_to(&self, length: u64, patience: Option<Duration>) -> io::Result<bool> {
         let mut progress = self.shared.progress.lock();
         progress.written = length;
@@ -92,6 +99,7 @@ impl FileSyncs {
         }
         let is_running = |progress: &mut Progress| progress.is_running;
         match patience {
+            Some(_) if progress.is_slow => {}
             Some(patience) => _ = self.shared.stopped.wait_while_for(&mut progress, is_running, patience),
             None => self.shared.stopped.wait_while(&mut progress, is_running),
         }
@@ -113,6 +121,9 @@ impl FileSyncs {
     fn run(&self) {
         let mut progress = self.shared.progress.lock();
         while progress.needs_sync() {
+            if progress.is_slow {
+                let_writer_catch_up(&mut progress);
+            }
             let shared = self.shared.clone();
             let step = move |file: &File| {
                 shared.sync_once(file);
@@ -127,6 +138,17 @@ impl FileSyncs {
     }
 }
 
+/// Waits while parts are being written. FUSE blocks writes during a sync, so a writer would otherwise get one part into each.
+fn let_writer_catch_up(progress: &mut MutexGuard<'_, Progress>) {
+    for _ in 0..PAUSES_MAX {
+        let before = progress.written;
+        MutexGuard::unlocked(progress, || std::thread::sleep(SLOW_SYNC));
+        if progress.written == before {
+            return;
+        }
+    }
+}
+
 impl Shared {
     /// Syncs the folder if that is still to do, or else the file. It notes the result itself, so that an answer counts even if it
     /// comes after its caller has given up.
@@ -134,10 +156,12 @@ impl Shared {
         let mut progress = self.progress.lock();
         let length = progress.written;
         let folder = progress.folder.clone();
+        let began = wire::clock::now();
         let done = MutexGuard::unlocked(&mut progress, || match &folder {
             Some(folder) => wire::durable::sync_folder(folder),
             None => file.sync_data().inspect(|()| failpoint::reached("fragment/synced")),
         });
+        progress.is_slow = wire::clock::since(began) >= SLOW_SYNC;
         match done {
             Ok(()) if folder.is_some() => progress.folder = None,
             Ok(()) => progress.note_synced(length),
