@@ -13,6 +13,8 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 const HOUR_US: i64 = 3_600_000_000;
 /// The least time for which a rate stays up. It doubles with each fall, so that a restless stream settles at its peaks.
 const STAYS_UP: Backoff = Backoff::new(Duration::from_secs(25), DAY);
+/// A smaller fall hardly makes room for another stream, but sends the site's whole configuration to every node. So it waits for a day.
+const WORTHWHILE_FALL_BPS: u64 = 50_000;
 /// A measurement that comes this soon after a high one may still contain the end of that peak.
 const PEAK_FADES: Duration = Duration::from_secs(15);
 
@@ -49,10 +51,12 @@ impl PlannedRate {
         let quiet_for = now.since(before.since);
         let peak_bps = if quiet_for < PEAK_FADES { 0 } else { before.peak_bps.max(measured_bps) };
         let falls = if now.since(before.fell_at) < DAY { before.falls } else { 0 };
-        if quiet_for < before.since.since(before.needed_from).clamp(STAYS_UP.after(falls), DAY) {
+        let bps = with_margin(peak_bps);
+        let least =
+            if before.bps.saturating_sub(bps) < WORTHWHILE_FALL_BPS { DAY } else { STAYS_UP.after(falls) };
+        if quiet_for < before.since.since(before.needed_from).clamp(least, DAY) {
             return Self { peak_bps, ..before };
         }
-        let bps = with_margin(peak_bps);
         Self { bps, base_bps: bps, falls: falls.saturating_add(1), fell_at: now, ..needed }
     }
 
@@ -66,11 +70,11 @@ impl PlannedRate {
 mod tests {
     use super::*;
 
-    /// Returns the plan after each measurement, which is given with its second.
+    /// Returns the plan after each measurement, which is given with its second. All rates are in kbit/s.
     fn plans<const N: usize>(measurements: [(i64, u64); N]) -> [u64; N] {
         let mut rate = None;
-        measurements.map(|(second, bps)| {
-            rate.insert(PlannedRate::after(rate, bps, UnixMicros(second * 1_000_000))).bps
+        measurements.map(|(second, kbit)| {
+            rate.insert(PlannedRate::after(rate, 1000 * kbit, UnixMicros(second * 1_000_000))).bps / 1000
         })
     }
 
@@ -91,5 +95,10 @@ mod tests {
         let bursts =
             [(0, 1600), (30, 160), (40, 1600), (70, 160), (90, 160), (100, 1600), (190, 160), (200, 160)];
         assert_eq!(plans(bursts), [1800, 180, 1800, 1800, 180, 1800, 1800, 180]);
+    }
+
+    #[test]
+    fn a_small_fall_waits_for_a_day() {
+        assert_eq!(plans([(0, 40), (30, 8), (86_399, 8), (86_400, 8)]), [45, 45, 45, 9]);
     }
 }
