@@ -6,8 +6,9 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
+use api::status::LineLoad;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use wire::discover::{ADDRESSES_MAX, HubAddress};
@@ -22,8 +23,6 @@ const VOTERS_MAX: usize = wire::limits::NODES.max;
 const REVOKED_MAX: usize = 256;
 /// More sites than a machine records for.
 const HOSTING_MAX: usize = 64;
-/// For this long after a standby has used the line, the measurement may still show only what the standby has left of it.
-const SHARED_FOR: Duration = Duration::from_secs(60);
 
 /// The latest information from the hub.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -114,7 +113,9 @@ impl Roster {
 
     /// Whether a standby's traffic may show in the measurement of the site's line.
     pub(super) fn is_line_shared(&self, now: Instant) -> bool {
-        self.away || self.drill.is_some() || self.standby_ended_at.is_some_and(|at| now < at + SHARED_FOR)
+        self.away
+            || self.drill.is_some()
+            || self.standby_ended_at.is_some_and(|at| now < at + LineLoad::LAGS_FOR)
     }
 
     /// Whether a site that records `cameras` can stop without losing footage that a standby would record.
@@ -225,7 +226,7 @@ mod tests {
         let before = wire::clock::now();
         roster.apply_standing(announced(2, &["hub-1"]), true).unwrap();
         assert!(roster.is_line_shared(before));
-        assert!(!roster.is_line_shared(wire::clock::now() + SHARED_FOR));
+        assert!(!roster.is_line_shared(wire::clock::now() + LineLoad::LAGS_FOR));
     }
 
     #[test]

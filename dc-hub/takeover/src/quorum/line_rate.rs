@@ -15,8 +15,6 @@ const RATE_BPS_MIN: u64 = 100_000;
 /// A higher rate counts once it has lasted this long. A restarted site has measured its line by then, and no site can keep the
 /// log busy.
 const RISE_AFTER: Duration = Duration::from_secs(20);
-/// For this long after a standby has used the line, or an overloaded node has slowed it, a site's measurement may still show that.
-pub(super) const SHARED_FOR: Duration = Duration::from_secs(60);
 /// More than this many times a site's main streams is of no use, even while both the site and its standby send them.
 const USEFUL_FACTOR: u64 = 3;
 
@@ -87,7 +85,7 @@ impl RateFollower {
         let present = site.spec.uplink.0;
         let rate = if load.is_second_line {
             present
-        } else if self.shared_at.is_some_and(|at| now.since(at) < SHARED_FOR) {
+        } else if self.shared_at.is_some_and(|at| now.since(at) < LineLoad::LAGS_FOR) {
             bounds.rate_for(load).min(load.measured_bps).max(present)
         } else {
             bounds.rate_for(load)

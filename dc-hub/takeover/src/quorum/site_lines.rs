@@ -6,7 +6,6 @@ use decide::control::{ControlCommand, ControlState, SiteRecord};
 use decide::evidence::CameraProbeResult;
 use decide::standby::{StandbyReadiness, StreamRole, UnprotectedReason, select_streams};
 
-use super::line_rate::SHARED_FOR;
 use super::site_requests::Rejection;
 use super::{Quorum, StandbyProtection};
 
@@ -59,7 +58,7 @@ fn was_just_shared(site: &SiteRecord, now: wire::UnixMicros) -> bool {
     let drills =
         site.last_drills.values().filter_map(|drill| Some(drill.begun + drill.order.as_ref()?.length));
     let decided = site.last_decision.as_ref().map(|decision| decision.decided_at);
-    drills.chain(decided).any(|end| end - SHARED_FOR < now && now < end + SHARED_FOR)
+    drills.chain(decided).any(|end| end - LineLoad::LAGS_FOR < now && now < end + LineLoad::LAGS_FOR)
 }
 
 /// Counts cameras by what their standby reports. That leaves open the stream of a camera which it couldn't try.

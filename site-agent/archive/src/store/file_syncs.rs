@@ -16,9 +16,10 @@ use service::failpoint;
 /// The thread only waits. A small stack matters to an agent that locks its memory.
 const STACK_BYTES: usize = 256 << 10;
 
-/// A disk is slow after a sync that took this long. Its next sync begins once nothing has been written for as long again.
-const SLOW_SYNC: Duration = Duration::from_millis(100);
-/// How often that sync is put off at most.
+/// A sync is slow if it takes this long, and a recorder waits no longer for it. Within this time, which is half of the shortest
+/// fragment, a disk that fails says so for the very part that it has refused.
+pub(super) const SLOW_SYNC: Duration = Duration::from_millis(100);
+/// After a slow sync, the next one is put off by that time while parts are written, but only this often.
 const PAUSES_MAX: usize = 5;
 
 type Listener = Box<dyn FnOnce() + Send>;

@@ -17,16 +17,13 @@ use wire::{LedgerId, SegmentNumber};
 
 use super::disks::Disk;
 use super::error::means_no_space;
-use super::file_syncs::FileSyncs;
+use super::file_syncs::{FileSyncs, SLOW_SYNC};
 use super::{ArchiveError, Inner, Result, layout};
 use crate::footage_files::format::Record;
 use crate::footage_files::{PartHashes, SegmentEncoder};
 
 /// A longer segment doesn't stay in memory. If its disk fails, it is recovered when that is back.
 const KEPT_BYTES_MAX: u64 = 64 << 20;
-/// How long a recorder waits for the sync of a part. Within this time, which is half of the shortest fragment, a disk that fails
-/// says so for the very part that it has refused.
-const SYNC_PATIENCE: Duration = Duration::from_millis(100);
 
 pub struct OpenSegment {
     path: PathBuf,
@@ -166,7 +163,7 @@ impl OpenSegment {
     /// Appends a part without copying or hashing it. A slow disk syncs it after this has returned: [`Self::when_synced`] tells
     /// when, and a failure is that of the next part or of the commit.
     pub fn append_part(&mut self, part: &media::SegmentPart) -> Result<()> {
-        self.append_with(Some(SYNC_PATIENCE), |encoder| {
+        self.append_with(Some(SLOW_SYNC), |encoder| {
             encoder.encode_hashed(&part.data, &PartHashes { own: part.hash, running: part.running_hash })
         })
     }

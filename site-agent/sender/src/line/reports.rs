@@ -4,13 +4,12 @@
 
 use std::time::{Duration, Instant};
 
+use api::status::LineLoad;
 use wire::dial::PathIndex;
 use wire::proto::LineReport;
 
 /// A node says that it holds footage back only after some seconds of it, so the report goes back by at least this much.
 const LOOK_BACK: Duration = Duration::from_secs(10);
-/// After this time the sender has measured the line anew.
-const HELD_FOR: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(crate) struct LineReports {
@@ -44,7 +43,7 @@ impl LineReports {
     pub(crate) fn note_held_back(&mut self, now: Instant) {
         self.present = self.earlier[0];
         self.earlier[1] = self.present;
-        self.held_until = Some(now + HELD_FOR);
+        self.held_until = Some(now + LineLoad::LAGS_FOR);
     }
 }
 

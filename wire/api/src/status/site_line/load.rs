@@ -1,5 +1,7 @@
 //! A site's own report about its line.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::proto;
@@ -30,6 +32,9 @@ pub struct LineLoad {
 }
 
 impl LineLoad {
+    /// For this long after a standby has used the line, or an overloaded node has slowed it, a site's measurement may still show that.
+    pub const LAGS_FOR: Duration = Duration::from_secs(60);
+
     /// Makes the figures consistent, whatever was sent.
     pub fn from_report(report: &proto::LineReport, is_second_line: bool) -> Self {
         let cameras_live = report.cameras_live.min(report.cameras);
