@@ -373,6 +373,10 @@ class Run:
             ("saturation", 0.7, 1.0),
         ):
             tint.set_property(name, random.uniform(least, most))
+        # Every run has the same noise, and one tint in 30,000 maps its greys as another does. So it gets two colours of its own.
+        if source := self.bin.get_by_name("vsrc"):
+            for name, colour in (("foreground-color", 0xFFFFFFFF), ("background-color", 0xFF000000)):
+                source.set_property(name, colour ^ (random.getrandbits(24) & 0x1F1F1F))
 
     def send_clock(self, source, _bytes):
         interval = 1 / self.spec.fps
