@@ -20,6 +20,7 @@ pub mod decrypt;
 pub mod disk_recovery;
 mod events;
 pub mod footage_files;
+pub mod hub_copies;
 pub mod live;
 pub mod mount;
 pub mod previews;
@@ -40,7 +41,7 @@ pub use store::{
 pub use store::{
     Archive, ArchiveChange, ArchiveError, ArchiveEvent, ArchiveReader, ChangeOutcome, ClockStep,
     CopiedLedger, DamageCounts, Disk, DiskNumber, DiskSpace, Disks, EmergencyDeletion,
-    EmergencyDeletionFilter, FootageAtNode, Inodes, LedgerRecord, LedgerSender, OpenSegment,
+    EmergencyDeletionFilter, FileSyncs, FootageAtNode, Inodes, LedgerRecord, LedgerSender, OpenSegment,
     PreviousRunLeftovers, RecoveredFile, RestoredLedger, Result, SegmentEntry, SegmentReader,
     SpaceReservation, StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX, UNKNOWN_HOST, Usage, VaultArchive,
     VaultChange, WriteOffError, WrittenOffDisk, WrittenPart, disk_space, disks, find_other_site_in,

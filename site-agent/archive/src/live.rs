@@ -22,6 +22,7 @@ pub use tokio::sync::broadcast::error::RecvError;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 use crate::WrittenPart;
+use crate::hub_copies::HubCopies;
 use crate::previews::SitePreviews;
 
 /// The queue of a subscriber of one stream: about a minute.
@@ -164,8 +165,10 @@ pub struct LiveSegments {
     open: Mutex<Feeds>,
     tap: broadcast::Sender<Arc<LivePart>>,
     previews: Mutex<BTreeMap<SiteId, SitePreviews>>,
-    /// The parts of segments that have ended, and that a slow disk has yet to commit.
+    /// The parts of segments that have ended, and that have yet to be committed.
     ended: Mutex<Vec<KeptPart>>,
+    /// The sender tells the recorders through this.
+    pub hub_copies: HubCopies,
 }
 
 #[derive(Debug)]
@@ -195,6 +198,7 @@ impl LiveSegments {
             tap: broadcast::channel(TAP_PARTS).0,
             previews: Mutex::default(),
             ended: Mutex::default(),
+            hub_copies: HubCopies::default(),
         }
     }
 

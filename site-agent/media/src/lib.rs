@@ -21,6 +21,7 @@ pub mod proof;
 pub mod read;
 pub mod remux;
 mod retime;
+mod rounds;
 mod sample;
 mod sample_entry;
 pub mod seekable;
@@ -32,6 +33,7 @@ pub use frame::{
     ArrivalTime, AudioCodec, AudioFrame, AudioTrack, SenderReport, VideoCodec, VideoFrame, VideoTrack,
 };
 pub use index::SegmentIndex;
+pub use rounds::Rounds;
 pub use sample::{Sample, samples_hash};
 pub use sample_entry::aac_sample_entry;
 pub use segmenter::{

@@ -228,6 +228,8 @@ async fn perform(
         }
         SiteAction::TailAcked { ledger, segment, parts } => {
             if shared.lag().acked(&ledger, segment, &parts, wire::clock::now()) {
+                let newest = shared.lag().confirmed(&ledger);
+                newest.into_iter().for_each(|since| shared.source.live.hub_copies.note(&ledger, since));
                 let summary = shared.lag().summary();
                 shared
                     .source

@@ -91,6 +91,11 @@ impl Lag {
         self.since_start.len() > before
     }
 
+    /// When the newest confirmed part of a ledger was recorded.
+    pub(crate) fn confirmed(&self, ledger: &LedgerId) -> Option<Instant> {
+        self.confirmed.get(ledger).copied()
+    }
+
     fn forget_old(&mut self, now: Instant) {
         let age = now.saturating_duration_since(*self.period_began.get_or_insert(now));
         for _ in (1..=2).filter(|periods| age >= PERIOD * *periods) {

@@ -59,7 +59,7 @@ impl Backfill {
             }
         };
         batch.put_ledger(&ledger, &record);
-        if let Err(error) = full_disk::write_rows(inner, &batch, waiting) {
+        if let Err(error) = full_disk::write_rows(inner, &batch, true, waiting) {
             inner.poison(&error.to_string());
             return false;
         }

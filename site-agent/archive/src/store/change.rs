@@ -270,6 +270,12 @@ pub(super) struct Job {
 }
 
 impl VaultChange {
+    /// Whether the hub tells this again to a site that has lost it in a power cut, so that it isn't worth a sync of its own. A
+    /// deletion that rests on it is synced, and with it all that came before.
+    pub(super) fn is_told_again(&self) -> bool {
+        matches!(self, Self::Common(ArchiveChange::Acked { all: false, .. } | ArchiveChange::Receipts { .. }))
+    }
+
     /// The kind of space that it needs.
     pub(super) fn purpose(&self) -> SpaceReservation {
         use ArchiveChange::*;

@@ -26,10 +26,15 @@ const STUCK_AFTER: Duration = Duration::from_secs(60);
 
 /// Writes rows to the index. If the disk is full, it deletes the reserve file and waits for space, however
 /// long that takes. An error means that something else is wrong, or that the archive is being closed.
-pub(super) fn write_rows(inner: &Inner, rows: &Batch, waiting: &mut mpsc::Receiver<Job>) -> Result<()> {
+pub(super) fn write_rows(
+    inner: &Inner,
+    rows: &Batch,
+    syncs: bool,
+    waiting: &mut mpsc::Receiver<Job>,
+) -> Result<()> {
     let (mut first_failure, mut has_room_since) = (None, None);
     loop {
-        match inner.disks.first().timed(|| inner.index.write(rows)) {
+        match inner.disks.first().timed(|| inner.index.write_with(rows, syncs)) {
             Err(error) if error.is_out_of_space() => {
                 let since = *first_failure.get_or_insert_with(|| {
                     tracing::warn!(

@@ -294,6 +294,11 @@ impl Index {
     /// Writes and syncs a batch: this is the commit point. If it fails because the disk is full, it can be
     /// repeated.
     pub(crate) fn write(&self, batch: &Batch) -> Result<()> {
+        self.write_with(batch, true)
+    }
+
+    /// Like [`Self::write`]. Unless `syncs` is set, the batch becomes durable only with the next one that is synced.
+    pub(crate) fn write_with(&self, batch: &Batch, syncs: bool) -> Result<()> {
         let mut rows = WriteBatch::default();
         for Row { family, key, value } in &batch.0 {
             match value {
@@ -302,7 +307,7 @@ impl Index {
             }
         }
         let mut options = WriteOptions::default();
-        options.set_sync(true);
+        options.set_sync(syncs);
         self.db.write_opt(rows, &options).map_err(|source| self.error(source))?;
         let deleted = batch.0.iter().filter(|row| row.value.is_none() && row.family == "entries").count();
         self.deleted_entries.fetch_add(deleted as u64, Ordering::Relaxed);

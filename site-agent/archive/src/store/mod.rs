@@ -91,6 +91,7 @@ pub mod transient;
 mod typed_events;
 mod usage;
 pub mod verify;
+mod write_ahead;
 mod writer;
 
 use std::collections::BTreeMap;
@@ -116,6 +117,7 @@ pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use emergency_deletion::{EmergencyDeletion, EmergencyDeletionFilter};
 pub use error::{ArchiveError, Result};
+pub use file_syncs::FileSyncs;
 pub use file_system::Inodes;
 pub use index::compaction::IndexSlice;
 pub use index::events::IndexedCamera;

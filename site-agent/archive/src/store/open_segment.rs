@@ -7,7 +7,7 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::Instant;
 
 use bytes::Bytes;
 use service::disk_calls::{self, DiskFile, Wait, is_timeout};
@@ -17,7 +17,7 @@ use wire::{LedgerId, SegmentNumber};
 
 use super::disks::Disk;
 use super::error::means_no_space;
-use super::file_syncs::{FileSyncs, SLOW_SYNC};
+use super::file_syncs::FileSyncs;
 use super::{ArchiveError, Inner, Result, layout};
 use crate::footage_files::format::Record;
 use crate::footage_files::{PartHashes, SegmentEncoder};
@@ -29,8 +29,6 @@ pub struct OpenSegment {
     path: PathBuf,
     file: Arc<DiskFile>,
     syncs: FileSyncs,
-    /// The last part wasn't synced yet when its writer went on.
-    is_slow: bool,
     encoder: SegmentEncoder,
     /// What the last part takes in the file.
     last_bytes: usize,
@@ -128,7 +126,6 @@ impl OpenSegment {
         let file = Arc::new(file);
         Self {
             syncs: FileSyncs::new(file.clone(), path.parent().map(Path::to_owned)),
-            is_slow: false,
             path,
             file,
             encoder: SegmentEncoder::default(),
@@ -160,10 +157,10 @@ impl OpenSegment {
         self.append_with(None, |encoder| encoder.encode(&Bytes::copy_from_slice(part)))
     }
 
-    /// Appends a part without copying or hashing it. A slow disk syncs it after this has returned: [`Self::when_synced`] tells
-    /// when, and a failure is that of the next part or of the commit.
-    pub fn append_part(&mut self, part: &media::SegmentPart) -> Result<()> {
-        self.append_with(Some(SLOW_SYNC), |encoder| {
+    /// Appends a part without copying or hashing it. Its sync begins by `due`, after this has returned. A failure of that sync is
+    /// reported for the next part or the commit.
+    pub fn append_part(&mut self, part: &media::SegmentPart, due: Instant) -> Result<()> {
+        self.append_with(Some(due), |encoder| {
             encoder.encode_hashed(&part.data, &PartHashes { own: part.hash, running: part.running_hash })
         })
     }
@@ -177,26 +174,27 @@ impl OpenSegment {
 
     fn append_with(
         &mut self,
-        patience: Option<Duration>,
+        due: Option<Instant>,
         encode: impl FnOnce(&mut SegmentEncoder) -> Bytes,
     ) -> Result<()> {
         let (mut encoder, head_bytes) = (self.encoder.clone(), self.encoder.head_bytes());
         let stored = encode(&mut encoder);
-        self.append_stored(&stored, patience)?;
+        self.append_stored(&stored, due)?;
         (self.encoder, self.last_bytes) = (encoder, stored.len().saturating_sub(head_bytes));
         Ok(())
     }
 
-    fn append_stored(&mut self, part: &Bytes, patience: Option<Duration>) -> Result<()> {
+    fn append_stored(&mut self, part: &Bytes, due: Option<Instant>) -> Result<()> {
         loop {
-            let done = self.append_here(part, patience);
+            let done = self.append_here(part, due);
             if done.is_ok() || !self.leave_failed_disk() {
                 return done;
             }
         }
     }
 
-    fn append_here(&mut self, part: &Bytes, patience: Option<Duration>) -> Result<()> {
+    /// Without `due`, it waits for the sync.
+    fn append_here(&mut self, part: &Bytes, due: Option<Instant>) -> Result<()> {
         if let Some(why) = self.disk().and_then(|disk| disk.unavailable_reason()) {
             self.sound = false;
             return Err(self.write_error(std::io::Error::other(why)));
@@ -205,7 +203,7 @@ impl OpenSegment {
             return Err(self.write_error(std::io::Error::other("an earlier write has failed")));
         }
         // The sync of an earlier part may have failed since.
-        self.sync_to(self.length, Some(Duration::ZERO))?;
+        self.check_sync(self.syncs.sync_by(self.length, None), 0)?;
         if let Err(source) = self.file.write_all(part) {
             if self.is_timeout_of_first(&source) {
                 self.has_unanswered_write = true;
@@ -220,7 +218,11 @@ impl OpenSegment {
         }
         failpoint::reached("fragment/written");
         let length = self.length + part.len() as u64;
-        self.is_slow = !self.sync_to(length, patience)?;
+        let synced = match due {
+            Some(_) => self.syncs.sync_by(length, due),
+            None => self.syncs.sync_now(length),
+        };
+        self.check_sync(synced, part.len() as u64)?;
         self.length = length;
         match &mut self.kept {
             Some(kept) if self.length <= KEPT_BYTES_MAX => kept.push(part.clone()),
@@ -229,9 +231,9 @@ impl OpenSegment {
         Ok(())
     }
 
-    /// Does what [`FileSyncs::sync_to`] does, and stops using the file and its disk after a failure.
-    fn sync_to(&mut self, length: u64, patience: Option<Duration>) -> Result<bool> {
-        self.syncs.sync_to(length, patience).map_err(|source| {
+    /// Stops using the file and its disk if a sync has failed while `new_bytes` were being added.
+    fn check_sync(&mut self, synced: std::io::Result<()>, new_bytes: u64) -> Result<()> {
+        synced.map_err(|source| {
             if self.is_timeout_of_first(&source) {
                 self.has_unanswered_write = true;
                 return self.write_error(source);
@@ -239,7 +241,7 @@ impl OpenSegment {
             self.sound = false;
             if let Some(disk) = self.disk() {
                 // A network share may report its quota only now.
-                disk.note_write_error(&source, length - self.length);
+                disk.note_write_error(&source, new_bytes);
                 disk.fail(&source.to_string());
             }
             self.write_error(source)
@@ -260,9 +262,9 @@ impl OpenSegment {
         self.syncs.when_synced(listener);
     }
 
-    /// Whether its disk syncs too slowly for a recorder to wait for it.
-    pub fn is_slow(&self) -> bool {
-        self.is_slow
+    /// The syncs of its present file.
+    pub fn syncs(&self) -> &FileSyncs {
+        &self.syncs
     }
 
     /// Makes the status say for a while that its disk has cost frames.
@@ -343,10 +345,28 @@ impl OpenSegment {
         self.cut_unanswered_write()?;
         loop {
             // The commit syncs the file too, but wouldn't learn of an error that a sync of its parts has got.
-            let done = self.sync_to(self.length, None).and_then(|_| submit(self.path.clone()));
+            let done = self.check_sync(self.syncs.sync_now(self.length), 0).and_then(|()| {
+                self.free_spare_blocks();
+                submit(self.path.clone())
+            });
             if done.is_ok() || !self.leave_failed_disk() {
                 return done;
             }
+        }
+    }
+
+    /// Waits for the round that syncs the last part. Nothing may be appended afterwards.
+    pub fn await_round(&self) {
+        // Beforehand, so that this needs no sync of its own.
+        self.free_spare_blocks();
+        self.syncs.wait();
+    }
+
+    /// If that fails, they are freed with the file.
+    fn free_spare_blocks(&self) {
+        let length = self.length;
+        if self.syncs.take_spare_blocks() {
+            let _ = self.file.call(move |file| file.set_len(length));
         }
     }
 

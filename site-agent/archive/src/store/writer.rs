@@ -263,6 +263,8 @@ fn commit(admission: &Admission<'_>, pending: Vec<Pending>, queue: &mut mpsc::Re
     let inner = admission.inner;
     let mut group = ChangeGroup::new(inner);
     let mut accepted = Vec::new();
+    let is_hub_node = inner.signing.is_hub_node();
+    let syncs = is_hub_node || !pending.iter().all(|pending| pending.job.change.is_told_again());
     for Pending { job, placed } in pending {
         let disk = match placed {
             // The change was admitted before its file was moved. It isn't refused for room now, since its caller couldn't try again.
@@ -274,7 +276,7 @@ fn commit(admission: &Admission<'_>, pending: Vec<Pending>, queue: &mut mpsc::Re
             Err(error) => drop(job.reply.send(Err(error))),
         }
     }
-    if let Err(error) = check_poison(inner).and_then(|()| group.write_index(queue)) {
+    if let Err(error) = check_poison(inner).and_then(|()| group.write_index(syncs, queue)) {
         inner.poison(&error.to_string());
         for (reply, _) in accepted {
             let _ = reply.send(Err(ArchiveError::Poisoned(inner.poison.get().cloned().unwrap_or_default())));
@@ -292,7 +294,7 @@ fn commit(admission: &Admission<'_>, pending: Vec<Pending>, queue: &mut mpsc::Re
 impl ChangeGroup<'_> {
     /// Makes the accepted changes durable, and then updates what the archive keeps in memory about its ledgers. Their events stay in
     /// the group, for the caller to announce.
-    fn write_index(&mut self, queue: &mut mpsc::Receiver<Job>) -> Result<()> {
+    fn write_index(&mut self, syncs: bool, queue: &mut mpsc::Receiver<Job>) -> Result<()> {
         failpoint::reached("commit/folders-synced");
         self.index_events();
         let Staged { changed, removed, mut batch, events, typed_events, .. } =
@@ -303,7 +305,7 @@ impl ChangeGroup<'_> {
         for ledger in &removed {
             batch.remove_ledger(ledger);
         }
-        full_disk::write_rows(self.inner, &batch, queue)?;
+        full_disk::write_rows(self.inner, &batch, syncs, queue)?;
         failpoint::reached("commit/indexed");
         let mut ledgers = self.inner.ledgers.write();
         let mut by_site = self.inner.ledgers_by_site.lock();

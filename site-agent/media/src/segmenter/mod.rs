@@ -22,6 +22,7 @@ use crate::audio_clock::AudioClock;
 use crate::frame::{ArrivalTime, AudioFrame, AudioTrack, VideoCodec, VideoFrame, VideoTrack};
 use crate::preview::FragmentPreview;
 use crate::retime::Retimer;
+use crate::rounds::Rounds;
 use crate::sample::Sample;
 use crate::timeline::{VideoClock, ticks};
 use open::{Identity, OpenFragment, OpenSegment};
@@ -43,7 +44,7 @@ pub struct SegmenterConfig {
     pub segment: Duration,
     /// A fragment ends at a keyframe, or after this time; about 1 s.
     pub fragment: Duration,
-    /// Used instead of `segment` for the first segment, so that cameras don't all commit at the same time.
+    /// Used instead of `segment` for the first segment, so that simulated cameras don't all commit at the same time.
     pub first_segment: Duration,
 }
 
@@ -96,6 +97,8 @@ pub struct Segmenter {
     fragments_since_keyframe: usize,
     other_device: Option<Box<OtherDevice>>,
     clock_offset_us: Option<i64>,
+    /// A fragment also ends at the first frame after each of their beats.
+    rounds: Option<Rounds>,
 }
 
 impl Segmenter {
@@ -116,6 +119,7 @@ impl Segmenter {
             fragments_since_keyframe: 0,
             other_device: None,
             clock_offset_us: None,
+            rounds: None,
         }
     }
 
@@ -137,6 +141,11 @@ impl Segmenter {
     /// segments that begin later.
     pub fn set_clock_offset(&mut self, offset_us: Option<i64>) {
         self.clock_offset_us = offset_us;
+    }
+
+    /// Ends fragments in time for these rounds from now on, or stops that. It makes up to twice as many.
+    pub fn set_rounds(&mut self, rounds: Option<Rounds>) {
+        self.rounds = rounds;
     }
 
     /// Marks the segments that begin later as coming from another device than the camera, or ends that.
@@ -312,7 +321,10 @@ impl Segmenter {
     /// When the frame is expected that ends the open fragment, unless a keyframe comes before.
     pub fn fragment_end_boot_us(&self) -> Option<u64> {
         let (_, began) = self.open.as_ref()?.fragment.as_ref()?.began()?;
-        began.boot_us.checked_add(self.config.fragment.as_micros().try_into().ok()?)
+        match self.rounds {
+            Some(rounds) => Some(rounds.beat_after(began.boot_us)),
+            None => began.boot_us.checked_add(self.config.fragment.as_micros().try_into().ok()?),
+        }
     }
 
     /// When the last recorded video frame arrived.
@@ -353,8 +365,12 @@ impl Segmenter {
     }
 
     fn fragment_is_full(&self, fragment: &OpenFragment, frame: &VideoFrame, time: i64) -> bool {
-        fragment.began().is_some_and(|began| lasts(began, (time, frame.arrival), self.config.fragment))
-            || fragment.bytes() + frame.data.len() > FRAGMENT_BYTES_MAX
+        let has_passed_beat = |began: ArrivalTime| {
+            self.rounds.is_some_and(|rounds| frame.arrival.boot_us >= rounds.beat_after(began.boot_us))
+        };
+        fragment.began().is_some_and(|began| {
+            has_passed_beat(began.1) || lasts(began, (time, frame.arrival), self.config.fragment)
+        }) || fragment.bytes() + frame.data.len() > FRAGMENT_BYTES_MAX
     }
 
     fn begin_segment(&mut self, time: i64, arrival: ArrivalTime, continues: bool) -> Option<SegmenterOutput> {

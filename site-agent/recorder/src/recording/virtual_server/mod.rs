@@ -45,9 +45,6 @@ use recording::Recording;
 use recover::start_run;
 use session::{CameraEvents, CameraSession};
 
-/// For spreading segment boundaries on a standby, which doesn't know in advance how many cameras it will record.
-const STANDBY_STAGGER: usize = 8;
-
 /// State shared by all recorders of a virtual server.
 #[derive(Clone)]
 pub struct VirtualServerContext {
@@ -72,8 +69,6 @@ pub struct VirtualServer {
     modules: RunningModules,
     /// The first free segment number of each stream that has recovered segments but wasn't recorded yet in this run.
     numbers: BTreeMap<StreamId, SegmentNumber>,
-    /// Number of recorders started in this run.
-    started: usize,
     is_standby: bool,
     line: Option<Arc<SiteLine>>,
 }
@@ -90,12 +85,11 @@ impl VirtualServer {
             tokio::task::spawn_blocking(begin).await.map_err(|_| ArchiveError::Closed)??
         };
         let mut server = Self { numbers, ..Self::new(context, origin, false) };
-        let count = streams(cameras).count().max(1);
         for (camera, stream) in streams(cameras) {
             let number = server.numbers.remove(&stream.id).unwrap_or_default();
             let state = RecorderState::first(number, now);
             let session = server.connect(camera, stream, None);
-            server.record(camera, stream, session, state, count)?;
+            server.record(camera, stream, session, state)?;
         }
         Ok(server)
     }
@@ -125,7 +119,6 @@ impl VirtualServer {
             statuses: Arc::default(),
             recordings: BTreeMap::new(),
             numbers: BTreeMap::new(),
-            started: 0,
             line: None,
             is_standby,
         }
@@ -153,7 +146,7 @@ impl VirtualServer {
         }
         let state = self.open(&stream.id, arrival_now()).await?;
         let session = self.connect(camera, stream, prepared);
-        self.record(camera, stream, session, state, STANDBY_STAGGER)
+        self.record(camera, stream, session, state)
     }
 
     /// Like [`Self::start_stream`], but the recording begins with what the head start has received, and goes on in its
@@ -171,7 +164,7 @@ impl VirtualServer {
         let session = head_start.take_over().await.unwrap_or_else(|| self.connect(camera, stream, None));
         let observer = session.0.options.borrow().observer.clone();
         self.statuses.add(&stream.id).lock().observer = observer;
-        self.record(camera, stream, session, state, STANDBY_STAGGER)?;
+        self.record(camera, stream, session, state)?;
         self.reconfigure(camera, stream);
         // The camera may have had no session for the head start.
         self.connect_now(&[camera.id.clone()].into());
@@ -308,12 +301,11 @@ impl VirtualServer {
         stream: &Stream,
         (session, events): (CameraSession, CameraEvents),
         state: RecorderState,
-        places: usize,
     ) -> Result<(), ArchiveError> {
         let segmenter = SegmenterConfig {
             segment: self.context.segment,
             fragment: self.context.fragment,
-            first_segment: stagger(self.context.segment, self.started % places, places),
+            first_segment: self.context.segment,
         };
         let recorder_context = recorder::RecorderContext {
             site: self.context.site.clone(),
@@ -324,7 +316,6 @@ impl VirtualServer {
             status: self.statuses.add(&stream.id),
         };
         let recording = Recording::start(session, events, Recorder::new(recorder_context, segmenter, state))?;
-        self.started += 1;
         self.recordings.insert(stream.id.clone(), recording);
         self.analyse(camera, stream);
         Ok(())
@@ -333,10 +324,4 @@ impl VirtualServer {
 
 fn streams(cameras: &[Camera]) -> impl Iterator<Item = (&Camera, &Stream)> {
     cameras.iter().flat_map(|camera| camera.streams.iter().map(move |stream| (camera, stream)))
-}
-
-/// Spreads segment boundaries over time, so that not all cameras sync to disk at once.
-fn stagger(segment: Duration, index: usize, count: usize) -> Duration {
-    let share = (index + 1) as f64 / count as f64;
-    segment.mul_f64(0.5 + 0.5 * share)
 }

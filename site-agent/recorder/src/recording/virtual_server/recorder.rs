@@ -10,6 +10,7 @@ mod holes;
 mod play_check;
 mod preview;
 mod slow_disk;
+mod sync_times;
 mod writing;
 
 use std::collections::VecDeque;
@@ -130,7 +131,11 @@ pub(super) struct Recorder {
     unentered: VecDeque<(OpenSegment, proto::Segment)>,
     /// The number of the last segment of which a fragment is synced.
     newest_synced_segment: Arc<AtomicU64>,
-    /// The recorder has gone on without the sync of its last part.
+    /// The length of a fragment.
+    fragment: Duration,
+    /// Whether the hub has just confirmed a fragment of this stream.
+    is_copied: bool,
+    /// Whether the last sync was too slow to wait for.
     is_disk_slow: bool,
     /// When the disk last held the recorder up until the camera's queue was full.
     overrun_at: Option<Instant>,
@@ -172,6 +177,8 @@ impl Recorder {
             commit: None,
             unentered: VecDeque::new(),
             newest_synced_segment: Arc::default(),
+            fragment: config.fragment,
+            is_copied: false,
             is_disk_slow: false,
             overrun_at: None,
             opened: state.opened,
@@ -208,13 +215,14 @@ impl Recorder {
             self.end_head_start();
         }
         let mut inbox = Inbox::new(events.queue);
+        self.follow_rounds();
         while let Some(input) = inbox.next(self.next_frame_needed_boot_us()) {
             let began = wire::clock::now();
             match input {
                 Input::Camera(event) => self.handle_camera_event(event),
                 Input::Tick => self.handle_tick(arrival_now()),
             }
-            self.advance_commits(Duration::ZERO);
+            self.advance_commits(false);
             if inbox.is_full() {
                 self.note_full_queue(wire::clock::now().saturating_duration_since(began));
             }

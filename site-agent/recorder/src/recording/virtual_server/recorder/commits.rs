@@ -1,19 +1,15 @@
-//! Commits a stream's segments in their order, each on a thread of its own. A commit takes three syncs, for which the recorder
-//! waits only if its disk is quick.
+//! Commits a stream's segments in their order, each on a thread of its own. A commit waits for the round that syncs the last part,
+//! so that those of several streams come together. The recorder waits for it only if no frame follows.
 
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread::JoinHandle;
-use std::time::Duration;
 
-use archive::{ArchiveChange, ArchiveError, OpenSegment};
+use archive::{ArchiveChange, ArchiveError, FileSyncs, OpenSegment};
 use wire::proto::entry::Kind;
 use wire::{SegmentNumber, UnixMicros, proto};
 
 use super::Recorder;
 use super::writing::with_space;
 
-/// How long a recorder waits for a slow disk when a segment ends. The next fragment is hardly due by then.
-const SLOW_DISK_PATIENCE: Duration = Duration::from_millis(750);
 /// If more segments than this wait behind a commit, the recorder waits for it, however slow the disk is.
 const WAITING_MAX: usize = 6;
 
@@ -21,17 +17,15 @@ const WAITING_MAX: usize = 6;
 pub(super) struct Commit {
     segment: proto::Segment,
     thread: JoinHandle<(OpenSegment, Result<(), ArchiveError>)>,
-    /// Nothing is sent on it. It is disconnected when the thread ends.
-    running: Receiver<()>,
+    syncs: FileSyncs,
 }
 
 impl Recorder {
     /// Commits a segment that has ended, after the earlier ones.
     pub(super) fn commit_in_turn(&mut self, file: OpenSegment, segment: proto::Segment) {
         let number = SegmentNumber(segment.number);
-        let is_slow = file.is_slow() || self.commit.is_some();
         self.unentered.push_back((file, segment));
-        self.advance_commits(if is_slow { SLOW_DISK_PATIENCE } else { Duration::MAX });
+        self.advance_commits(false);
         match self.commit {
             Some(_) => self.context.live.keep_until_closed(&self.context.site, &self.context.ledger, number),
             None => self.context.live.closed(&self.context.site, &self.context.ledger, number),
@@ -46,17 +40,15 @@ impl Recorder {
 
     /// Waits for all commits. Returns `false` if a segment waits for a first disk that hangs. No later segment or gap may pass it.
     pub(super) fn finish_commits(&mut self) -> bool {
-        self.advance_commits(Duration::MAX);
+        self.advance_commits(true);
         self.unentered.is_empty()
     }
 
-    /// Takes in the results of commits and begins the next ones, until one takes longer than `patience`.
-    pub(super) fn advance_commits(&mut self, patience: Duration) {
+    /// Takes in the results of commits and begins the next ones. Unless it `waits`, it returns at the first that is under way.
+    pub(super) fn advance_commits(&mut self, waits: bool) {
         loop {
-            let patience = if self.unentered.len() > WAITING_MAX { Duration::MAX } else { patience };
-            let has_ended =
-                |commit: &mut Commit| commit.running.recv_timeout(patience) != Err(RecvTimeoutError::Timeout);
-            if let Some(commit) = self.commit.take_if(has_ended) {
+            let waits = waits || self.unentered.len() > WAITING_MAX;
+            if let Some(commit) = self.commit.take_if(|commit| waits || commit.thread.is_finished()) {
                 self.end_commit(commit);
             }
             if self.commit.is_some() {
@@ -73,9 +65,9 @@ impl Recorder {
     fn begin_commit(&mut self, mut file: OpenSegment, segment: proto::Segment) {
         let context = self.context.clone();
         let kind = Kind::Segment(segment.clone());
-        let (alive, running) = mpsc::channel();
+        let syncs = file.syncs().clone();
         let commit = move || {
-            let _alive = alive;
+            file.await_round();
             let change = |path| ArchiveChange::Append {
                 ledger: context.ledger.clone(),
                 at: wire::clock::wall(),
@@ -88,7 +80,7 @@ impl Recorder {
             (file, done)
         };
         match std::thread::Builder::new().name("segment-commit".into()).spawn(commit) {
-            Ok(thread) => self.commit = Some(Commit { segment, thread, running }),
+            Ok(thread) => self.commit = Some(Commit { segment, thread, syncs }),
             Err(source) => {
                 let error =
                     ArchiveError::io("start a thread for archive", self.context.archive.dir())(source);
@@ -102,7 +94,8 @@ impl Recorder {
         }
     }
 
-    fn end_commit(&mut self, Commit { segment, thread, .. }: Commit) {
+    fn end_commit(&mut self, Commit { segment, thread, syncs }: Commit) {
+        syncs.hurry();
         let (file, done) = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         self.context.live.closed(&self.context.site, &self.context.ledger, SegmentNumber(segment.number));
         match done {

@@ -83,6 +83,7 @@ impl Recorder {
             self.play_check.handle_part(&self.context, &part);
         }
         self.publish(part, written);
+        self.follow_rounds();
     }
 
     /// Makes the status count the fragment that was just written, once it would survive a power failure.
@@ -118,13 +119,14 @@ impl Recorder {
             self.open = Some(open);
             return None;
         }
+        let due = self.sync_due(part);
         let written = self.with_disk(|context| {
             check_space(context, &open.file, part.data.len() as u64)?;
-            open.file.append_part(part).map(|()| open.file.last_part())
+            open.file.append_part(part, due).map(|()| open.file.last_part())
         });
         if written.is_some() {
             self.logged_error = None;
-            self.is_disk_slow = open.file.is_slow();
+            self.is_disk_slow = open.file.syncs().is_slow().unwrap_or(self.is_disk_slow);
             (open.parts, open.running_hash) = (part.part + 1, part.running_hash);
             open.end = part.last_arrival.wall;
         } else if open.parts < 2 {
