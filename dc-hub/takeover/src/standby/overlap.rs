@@ -11,13 +11,14 @@ use wire::{StreamId, UnixMicros};
 /// A sub stream goes on for this long beside the main stream that replaces it, so that nothing is lost if the line can't carry that.
 const SUB_GOES_ON: Duration = Duration::from_secs(15);
 /// A main stream has this long at most to deliver its pictures up to the sub stream's first. The line stays full meanwhile.
-const MAIN_GOES_ON: Duration = Duration::from_secs(5);
+const MAIN_GOES_ON: Duration = Duration::from_secs(10);
 
 /// A stream that is being replaced, and is still recorded.
 #[derive(Debug)]
 pub(super) struct Overlap {
     pub(super) stream: StreamId,
     replaced_by: StreamRole,
+    since: BootInstant,
     until: BootInstant,
     /// What the new stream's status says of an earlier time is left from its last recording.
     began: UnixMicros,
@@ -36,7 +37,7 @@ impl Overlap {
             StreamRole::Main => SUB_GOES_ON,
             StreamRole::Sub => MAIN_GOES_ON,
         };
-        Self { stream, replaced_by, until: now + longest, began, new_from: None }
+        Self { stream, replaced_by, since: now, until: now + longest, began, new_from: None }
     }
 
     /// Whether the stream that goes on is one that the line was too slow for.
@@ -44,14 +45,22 @@ impl Overlap {
         self.replaced_by == StreamRole::Sub
     }
 
-    /// Takes note of how far both streams have come, and returns whether the old one can stop.
-    pub(super) fn review(&mut self, now: BootInstant, old: &StreamStatus, new: &StreamStatus) -> bool {
+    /// Takes note of how far both streams have come, and returns whether the old one can stop. `skipped_at` is when the line last
+    /// cost frames of any stream that is to stay: a main stream doesn't go on at their expense.
+    pub(super) fn review(
+        &mut self,
+        now: BootInstant,
+        old: &StreamStatus,
+        new: &StreamStatus,
+        skipped_at: Option<BootInstant>,
+    ) -> bool {
         self.new_from = self.new_from.or(new.last_durable_us.filter(|at| *at >= self.began));
         let has_reached_new = self.new_from.is_some() && old.last_durable_us >= self.new_from;
         // The camera may have no session for both.
         let has_new_failed =
             matches!(new.state, RecordingState::Down | RecordingState::Refused) && new.since_us >= self.began;
-        self.until <= now || (self.fills_line() && (has_reached_new || has_new_failed))
+        let costs_frames = skipped_at > Some(self.since);
+        self.until <= now || (self.fills_line() && (has_reached_new || has_new_failed || costs_frames))
     }
 }
 
@@ -90,28 +99,46 @@ mod tests {
     #[test]
     fn a_main_stream_ends_once_it_has_reached_the_first_picture_of_the_sub_stream() {
         let mut overlap = overlap(StreamRole::Sub);
-        assert!(!overlap.review(boot(101), &stored_until(99), &stream(Connecting, 100, None)));
-        assert!(!overlap.review(boot(102), &stored_until(101), &stored_until(102)));
-        assert!(overlap.review(boot(104), &stored_until(102), &stored_until(104)));
+        assert!(!overlap.review(boot(101), &stored_until(99), &stream(Connecting, 100, None), None));
+        assert!(!overlap.review(boot(102), &stored_until(101), &stored_until(102), None));
+        assert!(overlap.review(boot(104), &stored_until(102), &stored_until(104), None));
     }
 
     #[test]
     fn an_earlier_recording_of_the_sub_stream_counts_for_nothing() {
         for earlier in [stored_until(50), stream(Refused, 50, None)] {
-            assert!(!overlap(StreamRole::Sub).review(boot(101), &stored_until(99), &earlier));
+            assert!(!overlap(StreamRole::Sub).review(boot(101), &stored_until(99), &earlier, None));
         }
     }
 
     #[test]
     fn a_main_stream_ends_if_it_is_too_slow_or_keeps_the_sub_stream_out() {
-        assert!(overlap(StreamRole::Sub).review(boot(105), &stored_until(99), &stored_until(105)));
-        assert!(overlap(StreamRole::Sub).review(boot(101), &stored_until(99), &stream(Refused, 101, None)));
+        assert!(overlap(StreamRole::Sub).review(boot(110), &stored_until(99), &stored_until(110), None));
+        assert!(overlap(StreamRole::Sub).review(
+            boot(101),
+            &stored_until(99),
+            &stream(Refused, 101, None),
+            None
+        ));
+    }
+
+    #[test]
+    fn a_main_stream_ends_once_it_costs_the_streams_that_stay_their_frames() {
+        let ends = |skipped| {
+            overlap(StreamRole::Sub).review(
+                boot(102),
+                &stored_until(99),
+                &stored_until(102),
+                Some(boot(skipped)),
+            )
+        };
+        assert_eq!([99, 101].map(ends), [false, true]);
     }
 
     #[test]
     fn a_sub_stream_goes_on_until_the_main_stream_has_proved_itself() {
         let mut overlap = overlap(StreamRole::Main);
-        assert!(!overlap.review(boot(114), &stored_until(114), &stored_until(114)));
-        assert!(overlap.review(boot(115), &stored_until(115), &stored_until(115)));
+        assert!(!overlap.review(boot(114), &stored_until(114), &stored_until(114), None));
+        assert!(overlap.review(boot(115), &stored_until(115), &stored_until(115), None));
     }
 }

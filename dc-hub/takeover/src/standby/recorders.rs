@@ -10,7 +10,7 @@ use api::status::StreamFindings;
 use archive::ArchiveError;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use decide::standby::StreamRole;
-use decide::{CameraId, Epoch, SiteId};
+use decide::{BootInstant, CameraId, Epoch, SiteId};
 use modules::Analysis;
 use recorder::recording::camera::{
     self, AllowedAddresses, CameraSessionOptions, DescribedSession, FailedLoginLimit, SiteLine,
@@ -193,14 +193,11 @@ impl Recorders {
     }
 
     /// Changes a camera's recording or head start to another stream, or ends it because the line has no room for any.
-    ///
-    /// A main stream goes on beside the sub stream only if this `is_only_change`. Several would leave the sub streams no room.
     pub(super) async fn switch(
         &mut self,
         accepted: &StandbyConfig,
         id: &CameraId,
         which: Option<StreamRole>,
-        is_only_change: bool,
     ) -> Result<(), BeginError> {
         let was_ahead = self.head_starts.remove(id).is_some();
         let Some(which) = which else {
@@ -223,8 +220,7 @@ impl Recorders {
         }
         let outgoing = self.cameras.get(id).and_then(|recorded| recorded.outgoing.as_ref());
         let is_still_recorded = outgoing.is_some_and(|outgoing| outgoing.stream == stream.id);
-        let overlaps =
-            !camera.single_session && (which == StreamRole::Main || (is_only_change && !is_still_recorded));
+        let overlaps = !camera.single_session && (which == StreamRole::Main || !is_still_recorded);
         self.status(id).iter().for_each(|status| status.observer.set_stands_in(false));
         if !overlaps {
             self.server(accepted).stop_stream(&old, StopReason::Stopped);
@@ -239,10 +235,13 @@ impl Recorders {
     /// Stops the replaced streams that are no longer needed.
     pub(super) fn end_overlaps(&mut self) {
         let Some(server) = &self.server else { return };
+        let present = self.cameras.keys().filter_map(|id| self.status(id));
+        let skipped_at =
+            present.filter_map(|status| status.observer.delivery().skipped_us).max().map(BootInstant);
         for (id, recorded) in &mut self.cameras {
             let status = |stream: &StreamId| server.statuses().get(stream).unwrap_or_default();
             let is_over = |overlap: &mut Overlap| {
-                overlap.review(boot(), &status(&overlap.stream), &status(&recorded.stream))
+                overlap.review(boot(), &status(&overlap.stream), &status(&recorded.stream), skipped_at)
             };
             if let Some(overlap) = recorded.outgoing.take_if(is_over) {
                 server.stop_stream(&overlap.stream, StopReason::Stopped);

@@ -27,6 +27,8 @@ const SHARE_WITH_MAIN_STREAMS: f64 = 0.75;
 const SHARE_FOR_CAMERAS: f64 = 0.9;
 /// A stream's measured rate may be too low for this long after the stream was late.
 const MEASUREMENT_LAGS: Duration = Duration::from_secs(25);
+/// After a step has failed, the streams need this long to deliver the frames that have waited.
+const CATCH_UP_TIME: Duration = Duration::from_secs(10);
 const GROW_AFTER: Backoff = Backoff::new(Duration::from_secs(20), Duration::from_secs(640));
 
 /// The state of a site's line at one moment.
@@ -56,6 +58,7 @@ pub(super) struct UplinkGovernor {
     /// What was used before the last step up, until that step has proved itself.
     before_growth_bps: Option<u64>,
     failed_steps: u32,
+    step_failed_at: Option<BootInstant>,
     /// What was used when the line was last found full.
     too_much_bps: u64,
     /// The share of their planned rates that the streams needed when the budget was fitted to them. `None` stands for all of it.
@@ -77,6 +80,12 @@ struct Need {
 impl UplinkGovernor {
     pub(super) fn budget_bps(&self) -> Option<u64> {
         self.budget_bps
+    }
+
+    /// Whether a step that may be too large is being tried, or has just been taken back. It then explains why streams are behind.
+    pub(super) fn is_on_trial(&self, now: BootInstant) -> bool {
+        self.before_growth_bps.is_some()
+            || self.step_failed_at.is_some_and(|at| now.since(at) < CATCH_UP_TIME)
     }
 
     pub(super) fn update(&mut self, now: BootInstant, line: &LineSample<'_>) {
@@ -114,6 +123,7 @@ impl UplinkGovernor {
         self.too_much_bps = line.demand.used_bps();
         let before_growth = self.before_growth_bps.take();
         self.failed_steps += u32::from(before_growth.is_some());
+        self.step_failed_at = before_growth.map(|_| now);
         if before_growth.is_none() {
             self.fitted_need = line.need().map(|need| need.share);
         }
@@ -338,6 +348,20 @@ mod tests {
         // The line carries five cameras. Six are tried at second 20.5, and the line is calm again from 25.5.
         let mut shop = Shop { planned_bps: 4 * SUB, ..Shop::default() };
         assert_eq!([shop.run(21, 2.1), shop.run(24, 2.1), shop.run(1, 2.1)], [(6, 0), (4, 0), (5, 0)]);
+    }
+
+    #[test]
+    fn only_a_step_of_its_own_and_its_aftermath_are_a_trial() {
+        let mut shop = Shop { planned_bps: 4 * SUB, ..Shop::default() };
+        let mut is_on_trial_after = |seconds, mbit| {
+            shop.run(seconds, mbit);
+            shop.governor.is_on_trial(shop.now)
+        };
+        let steps = [(19, 2.1), (2, 2.1), (8, 2.1), (8, 2.1), (3, 1.0)];
+        assert_eq!(
+            steps.map(|(seconds, mbit)| is_on_trial_after(seconds, mbit)),
+            [false, true, true, false, false]
+        );
     }
 
     #[test]

@@ -74,6 +74,7 @@ impl SiteTask {
                 .map_or(site.spec.uplink.0, |bps| bps.saturating_add(bps / 4)),
             used_bps: if demand.open.is_empty() { demand.planned_bps } else { demand.used_bps() },
             round_trip: sample.round_trip,
+            is_on_trial: self.governor.is_on_trial(now),
             congested_us: sample.is_congested.then_some(now.0).or(before.congested_us),
             down_us: is_down.then_some(now.0).or(before.down_us),
         });
@@ -84,10 +85,9 @@ impl SiteTask {
         let Some(accepted) = &self.accepted else { return };
         let budget_bps = self.governor.budget_bps();
         let changes = self.runner.refit(budget_bps.map(BitsPerSecond), self.routes.answering());
-        let is_only_change = changes.len() == 1;
         for (camera, stream) in changes {
             tracing::info!(%camera, ?stream, budget_bps, "standby changes the camera's stream to fit the site's line");
-            if let Err(error) = self.recorders.switch(accepted, &camera, stream, is_only_change).await {
+            if let Err(error) = self.recorders.switch(accepted, &camera, stream).await {
                 tracing::error!(%camera, %error, "standby can't record");
                 self.retry_at.insert(camera, boot() + RETRY_INTERVAL);
             }

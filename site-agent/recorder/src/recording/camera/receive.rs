@@ -365,7 +365,7 @@ impl Receiver<'_> {
     /// Makes a keyframe wait in the camera instead of the site's modem. A stream that is behind has no limit, so that a wrong rate
     /// or round trip costs no frame.
     fn limit_window(&mut self) {
-        let line = self.task.observer.line_state().filter(|_| !self.transit.is_behind());
+        let line = self.task.observer.line_state().filter(|line| !self.transit.is_pressed(line));
         self.playing.session.limit_window(line.and_then(|line| line.window_bytes(self.task.stream.rate_bps)));
     }
 

@@ -35,6 +35,8 @@ pub struct LineState {
     pub used_bps: u64,
     /// The round trip without any queue.
     pub round_trip: Duration,
+    /// The standby is trying whether the line carries one more stream.
+    pub is_on_trial: bool,
     /// When packets last had to queue, or didn't get through.
     pub congested_us: Option<u64>,
     /// The last time at which nothing at the site answered.

@@ -12,6 +12,8 @@ use super::site_line::{LineFault, LineState};
 
 /// A stream is behind from this delay on, which no keyframe causes on a line that carries it.
 const BEHIND_US: i64 = 700_000;
+/// Cameras hold about two seconds for a slow client.
+const TRIAL_DELAY_MAX_US: i64 = 1_500_000;
 const CAUGHT_UP_US: i64 = 250_000;
 /// A camera that skips nothing falls behind by as much as its TCP buffer holds, which is over a minute of a small stream.
 const DELAY_MAX_US: i64 = 120_000_000;
@@ -78,6 +80,11 @@ impl Transit {
 
     pub(super) fn is_behind(&self) -> bool {
         self.is_behind
+    }
+
+    /// Whether the stream has to take all that it can get of the line, or risk its frames. A trial is expected to delay it a little.
+    pub(super) fn is_pressed(&self, line: &LineState) -> bool {
+        self.is_behind && (!line.is_on_trial || self.delay_us >= TRIAL_DELAY_MAX_US)
     }
 
     pub(super) fn add(
