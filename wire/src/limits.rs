@@ -44,6 +44,14 @@ pub const STANDBY_STREAMS: Limit = Limit {
     beyond: "A site for which no node has room has no standby, so nobody records it if its recorder fails.",
     advice: "Raise `standby.streams_max` and `standby.rate_mbit_max`, share the room with `standby.sites_at_once`, or add a node.",
 };
+pub const WATCHED_SITES: Limit = Limit {
+    name: "watched_sites",
+    what: "sites of the hub that one node watches for a takeover",
+    max: 500,
+    setting: Some("`standby.sites_max`, whose default is that many for each core"),
+    beyond: "A site beyond the lowest limit among the nodes has no standby, so nobody records it if its recorder fails.",
+    advice: "Give every node more cores, or divide the sites between two hubs. Raise `standby.sites_max` only if the nodes have time to spare.",
+};
 pub const STANDBY_CAMERAS: Limit = Limit {
     name: "standby_cameras",
     what: "cameras of one site that its standby records",
@@ -148,9 +156,10 @@ pub const STATE_MIB: Limit = Limit {
     advice: "Divide the sites between two hubs.",
 };
 
-pub const ALL: [&Limit; 16] = [
+pub const ALL: [&Limit; 17] = [
     &SITES_OF_NODE,
     &STANDBY_STREAMS,
+    &WATCHED_SITES,
     &STANDBY_CAMERAS,
     &CAMERAS_OF_SITE,
     &SITES_OF_FLEET,
@@ -166,6 +175,11 @@ pub const ALL: [&Limit; 16] = [
     &WAITING_PROPOSALS,
     &STATE_MIB,
 ];
+
+/// Whether nine tenths of a limit are used.
+pub fn is_near(used: usize, max: usize) -> bool {
+    used.saturating_mul(10) >= max.saturating_mul(9)
+}
 
 /// When each was last reached in this process, by name.
 static REACHED: Mutex<BTreeMap<&str, Instant>> = Mutex::new(BTreeMap::new());

@@ -65,6 +65,8 @@ pub(crate) struct NodeStatus {
     pub(crate) head_starts: Arc<HeadStarts>,
     pub(crate) stored_footage: StoredFootageCache,
     pub(crate) workers: Workers,
+    /// `standby.sites_max`. A witness has none, since it probes no cameras.
+    pub(crate) watched_sites_max: Option<u32>,
 }
 
 impl NodeStatus {
@@ -235,6 +237,9 @@ impl NodeStatus {
         ending_certificates.retain(|certificate| certificate.warning.is_some());
         let (keepers, is_draining) =
             (self.downlink.keepers.as_ref(), state.is_draining(self.issuers.relay().me()));
+        let mut limits =
+            overview::limits::of_node(self.downlink.sites.count_connected(), self.downlink.limits.sites_max);
+        limits.extend(self.watched_sites_max.map(|max| overview::limits::of_watching(&state, max)));
         NodeReport {
             version: wire::version::VERSION.to_owned(),
             commit: wire::version::commit().map(str::to_owned),
@@ -264,10 +269,7 @@ impl NodeStatus {
                 .unwrap_or_default(),
             cases_at_risk: self.cases.at_risk(),
             late_audit_records: self.downlink.provisioning.sites_with_late_records(),
-            limits: overview::limits::of_node(
-                self.downlink.sites.count_connected(),
-                self.downlink.limits.sites_max,
-            ),
+            limits,
             unconfined_ffmpeg: serve::ffmpeg_sandbox_gaps().map(str::to_owned),
         }
     }

@@ -183,6 +183,8 @@ pub(crate) async fn start(
         issuers,
         head_starts,
         stored_footage: StoredFootageCache::default(),
+        watched_sites_max: (config.control.role == decide::control::NodeRole::Full)
+            .then_some(config.policy.sites_max),
         workers: workers.clone(),
     });
     let [status, health, ready, metrics, report] = [(); 5].map(|()| node_status.clone());

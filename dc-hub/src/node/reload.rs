@@ -71,6 +71,7 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
         "standby.streams_max": policy.streams_max,
         "standby.rate_mbit_max": policy.rate_bps_max,
         "standby.sites_at_once": policy.sites_at_once,
+        "standby.sites_max": policy.sites_max,
         "standby.domain": policy.domain,
         "standby.uplink_mbit": policy.uplink_bps,
         "failback": policy.failback,

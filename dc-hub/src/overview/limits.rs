@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use api::status::{HubNode, LimitUse, NodeState};
 use decide::control::ControlState;
-use decide::standby::admission::{needs_standby, sites_without_room};
+use decide::standby::admission::{needs_standby, sites_without_room, unwatched_sites};
 use decide::{HostId, SiteId};
 use wire::limits::{self, Limit};
 
@@ -30,6 +30,12 @@ pub(crate) fn of_node(connected: usize, sites_max: usize) -> Vec<LimitUse> {
     all
 }
 
+/// How many sites need a standby, beside the number that this node can watch.
+pub(crate) fn of_watching(state: &ControlState, sites_max: u32) -> LimitUse {
+    let sites = state.sites().values().filter(|site| needs_standby(site)).count();
+    LimitUse::counted(&limits::WATCHED_SITES, sites, sites_max as usize)
+}
+
 /// What follows from the control log. `oversized` sites have sent more cameras than this node takes.
 pub(crate) fn of_hub(
     state: &ControlState,
@@ -48,8 +54,11 @@ pub(crate) fn of_hub(
     let down = all_nodes.iter().filter(|node| node.state == NodeState::Down);
     let without_room =
         sites_without_room(state, &down.filter_map(|node| HostId::new(&node.name).ok()).collect());
+    let unwatched = unwatched_sites(state);
     for (name, site) in sites() {
-        if without_room.contains(name) {
+        if unwatched.contains(name) && site.placement.is_none() {
+            all.push(LimitUse::reached(&limits::WATCHED_SITES, Some(name)));
+        } else if without_room.contains(name) {
             all.push(LimitUse::reached(&limits::STANDBY_STREAMS, Some(name)));
         }
         if oversized.contains(name) {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use holdfast_tests::account::stop_and_verify;
+use holdfast_tests::cluster::{Cluster, Layout, play_in};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play, site};
 use testbed::rig::{CameraPlan, Settings, eventually, wait_until};
 use wire::clock::wall;
@@ -46,6 +47,37 @@ fn footage_goes_on_arriving_at_the_limit_on_unfinished_segments() {
         scene.await_recorded(Side::Hub, 0, wall(), 2.0)?;
         ensure!(scene.uplink(0)?["connects"] == connects, "the hub has dropped the site");
         Ok(())
+    });
+}
+
+#[test]
+fn a_site_that_a_node_has_no_time_to_watch_is_called_unprotected_and_the_others_are_taken_over() {
+    let cluster = Cluster::new(Layout { hubs: 3, sites: 2, one_camera: true, ..Layout::default() }).unwrap();
+    let limit = |sites: u32| format!("\nsites_max = {sites}\n# The failure domain");
+    cluster.hubs[2].change(|text| text.replace("\n# The failure domain", &limit(2))).unwrap();
+    play_in(cluster, |cluster| {
+        let await_words = |words: &str| {
+            eventually(&format!("the status says `{words}`"), PATIENCE, || {
+                let status = cluster.hubs[0].get("/status")?;
+                ensure!(status["problems"].to_string().contains(words), "{:#}", status["problems"]);
+                Ok(status)
+            })
+        };
+        await_words("watches for a takeover is nearly reached")?;
+
+        cluster.hubs[2].stop()?;
+        cluster.hubs[2].change(|text| text.replace(&limit(2), &limit(1)))?;
+        cluster.hubs[2].start()?;
+        let status = await_words("has no standby, since the nodes can't watch that many sites")?;
+        let unwatched = usize::from(status["problems"].to_string().contains("shop-2 has no standby"));
+        let camera = &status["standby_cameras"][format!("{}/till-1", cluster.sites[unwatched].name)];
+        ensure!(camera["protected"] == false, "{camera}");
+        let plan = cluster.hubs[0].get("/plan?lose=0")?;
+        ensure!(plan["ok"] == false && plan["cases"].to_string().contains("standby.sites_max"), "{plan:#}");
+
+        cluster.await_home(1 - unwatched)?;
+        cluster.sites[1 - unwatched].kill()?;
+        cluster.await_standby((0, 1 - unwatched)).map(drop)
     });
 }
 

@@ -33,6 +33,11 @@ pub(super) fn standby_streams_max(machine: Machine) -> u64 {
 pub(super) fn standby_rate_mbit_max(machine: Machine) -> f64 {
     (STANDBY_RATE_MBIT_MAX * standby_streams_max(machine) as f64 / STANDBY_STREAMS_MAX as f64).min(3600.0)
 }
+/// `standby.sites_max`: watching may take about half of the processor, by `holdfast-bench storm --calm`. Footage, and sites that
+/// reconnect, need the rest.
+pub(super) fn standby_sites_max(machine: Machine) -> u64 {
+    machine.cores.saturating_mul(limits::WATCHED_SITES.max as u64).min(*SITES_MAX_RANGE.end())
+}
 /// How many streams of one site a standby records, from `standby.streams_max`: more cameras than most sites have, and at
 /// most half of what a large node records.
 pub fn standby_streams_per_site_max(streams_max: u64) -> u64 {

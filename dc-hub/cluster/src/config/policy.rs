@@ -22,6 +22,8 @@ pub struct StandbyPolicy {
     pub rate_bps_max: u64,
     /// How many of its sites may fail together; `None` for all.
     pub sites_at_once: Option<u32>,
+    /// How many of the hub's sites it can watch.
+    pub sites_max: u32,
     /// Its failure domain, for example a room or a datacenter.
     pub domain: String,
     /// Assumed bandwidth of a site's uplink, in bits per second.

@@ -22,6 +22,7 @@ pub(super) struct StandbySection {
     streams_max: Option<Integer>,
     rate_mbit_max: Option<Number>,
     sites_at_once: Option<Integer>,
+    sites_max: Option<Integer>,
     modules_max: Option<Integer>,
     domain: Option<Text>,
     uplink_mbit: Option<Number>,
@@ -67,6 +68,8 @@ impl StandbySection {
         let mbit = |check: &mut Validator, key: &str, number, default| {
             (check.number(key, number, MBIT_RANGE).unwrap_or(default) * 1e6) as u64
         };
+        let default = defaults::standby_sites_max(machine);
+        let sites = check.integer("standby.sites_max", self.sites_max, default, defaults::SITES_MAX_RANGE);
         let default = defaults::standby_rate_mbit_max(machine);
         let policy = StandbyPolicy {
             streams_max: u32::try_from(streams).unwrap_or(u32::MAX),
@@ -78,6 +81,7 @@ impl StandbySection {
                     .try_into()
                     .ok()
             }),
+            sites_max: u32::try_from(sites).unwrap_or(u32::MAX),
             domain: self.domain.map_or_else(|| node.to_owned(), |domain| domain.0),
             is_uplink_stated: self.uplink_mbit.is_some(),
             uplink_bps: mbit(check, "standby.uplink_mbit", self.uplink_mbit, defaults::STANDBY_UPLINK_MBIT),

@@ -53,6 +53,11 @@ pub enum ControlCommand {
         host: HostId,
         spec: HostSpec,
     },
+    /// Says how many of the hub's sites a node can watch. Sites beyond the lowest of these limits get no standby at a node.
+    LimitWatchedSites {
+        host: HostId,
+        sites_max: u32,
+    },
     /// Revokes a host permanently.
     RevokeHost {
         host: HostId,
@@ -424,6 +429,7 @@ impl ControlCommand {
             | Self::ChangeRetention { .. }
             | Self::Membership(_)
             | Self::SetHost { .. }
+            | Self::LimitWatchedSites { .. }
             | Self::RevokeHost { .. }
             | Self::MoveVaults { .. }
             | Self::Losses(LossCommand::Node { .. })

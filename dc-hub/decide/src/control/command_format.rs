@@ -15,6 +15,7 @@ impl ControlCommand {
             Self::Losses(LossCommand::Disk { report, .. }) if !report.cut_runs.is_empty() => {
                 LogFormat::CUT_RUNS
             }
+            Self::LimitWatchedSites { .. } => LogFormat::WATCHED_SITES,
             _ => LogFormat::BASELINE,
         }
     }

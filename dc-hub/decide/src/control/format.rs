@@ -21,6 +21,8 @@ impl LogFormat {
     pub const BASELINE: Self = Self(11);
     /// A site's losses name the runs that a snapshot has cut short.
     pub const CUT_RUNS: Self = Self(12);
+    /// A node says how many sites it can watch.
+    pub const WATCHED_SITES: Self = Self(12);
     /// The newest that this program reads.
     pub const NEWEST: Self = Self::CUT_RUNS;
 

@@ -13,6 +13,9 @@ use crate::ids::{HostId, SiteId};
 pub struct HostRecord {
     pub spec: HostSpec,
     pub revoked: bool,
+    /// How many sites a node can watch. It says so only once the hub has nearly that many.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sites_max: Option<u32>,
 }
 
 /// All hosts. The hub nodes among them are indexed, since they are few among the machines of many sites.

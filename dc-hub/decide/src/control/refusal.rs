@@ -238,4 +238,7 @@ pub enum IneligibleReason {
     TierNone,
     #[error("it is a witness")]
     Witness,
+    /// The hub has more sites than one of its nodes can watch.
+    #[error("the hub has more sites than its nodes can watch (standby.sites_max)")]
+    Unwatched,
 }

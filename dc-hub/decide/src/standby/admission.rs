@@ -1,9 +1,11 @@
 //! Capacity planning: which sites need a standby, which hosts have room, and whether every site would still
 //! have a standby if some hosts were lost.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{HostCapacity, Placement, PlacementRequest, place};
+use crate::authority::AuthorityState;
 use crate::control::{
     ControlState, HostKind, HostRecord, IneligibleReason, RecordingLoad, SiteRecord, StandbyRoom, StandbyTier,
 };
@@ -13,6 +15,24 @@ use crate::ids::{HostId, SiteId};
 /// and the host might not have the capacity.
 pub fn needs_standby(site: &SiteRecord) -> bool {
     !site.revoked && site.spec.tier != StandbyTier::None && site.revision > 0
+}
+
+/// The sites that get no standby at a node because the nodes can't watch them all. Probes and votes can't wait as footage can, so
+/// more sites would delay every takeover. As with room, a site keeps the place that it has, and free places go by priority.
+pub fn unwatched_sites(state: &ControlState) -> BTreeSet<&SiteId> {
+    let Some(max) = state.watched_sites_max().filter(|max| state.sites().len() > *max) else {
+        return BTreeSet::new();
+    };
+    let mut sites = Vec::from_iter(state.sites().iter().filter(|(_, site)| needs_standby(site)));
+    sites.sort_by_key(|(_, site)| {
+        let has_place = site.placement.is_some();
+        let is_in_doubt = site.authority != AuthorityState::Home;
+        let stands_in = site.is_taken_over() || (has_place && is_in_doubt);
+        // A site whose node has just been lost gets its place back, and most urgently if its recorder is silent.
+        let had_place = !site.past_standbys.is_empty();
+        Reverse((stands_in, has_place, had_place && is_in_doubt, had_place, site.spec.priority))
+    });
+    sites.into_iter().skip(max).map(|(name, _)| name).collect()
 }
 
 /// Sums up the reservations of all sites by host; `of` selects the host to count a site's reservation for.
@@ -94,11 +114,15 @@ fn placement_request(
     state: &ControlState,
     (name, site): (&SiteId, &SiteRecord),
     is_lost: impl Fn(&HostId) -> bool,
+    is_watched: bool,
 ) -> PlacementRequest {
     let holder = site.holder();
     let candidates = state.possible_standbys(name, site).map(|host| {
         let is_holder = (holder == host).then_some(IneligibleReason::HasAuthority);
-        (host.clone(), is_holder.or_else(|| state.ineligible(name, host)))
+        let is_node =
+            || state.hosts().get(host).is_some_and(|host| matches!(host.spec.kind, HostKind::Node(_)));
+        let unwatched = || (!is_watched && is_node()).then_some(IneligibleReason::Unwatched);
+        (host.clone(), is_holder.or_else(|| state.ineligible(name, host)).or_else(unwatched))
     });
     PlacementRequest {
         site: name.clone(),
@@ -130,7 +154,9 @@ pub fn hub_standby_hosts(state: &ControlState) -> BTreeSet<HostId> {
 /// The next standby of every site that needs one, without the lost hosts. The leader assigns these, and a plan predicts them.
 pub fn place_standbys(state: &ControlState, is_lost: impl Fn(&HostId) -> bool) -> Placement {
     let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
-    let needs = wanting.map(|(name, site)| placement_request(state, (name, site), &is_lost));
+    let unwatched = unwatched_sites(state);
+    let needs = wanting
+        .map(|(name, site)| placement_request(state, (name, site), &is_lost, !unwatched.contains(name)));
     place(&Vec::from_iter(needs), &free_capacity(state, &is_lost))
 }
 
@@ -164,7 +190,7 @@ pub fn combinations(hosts: &BTreeSet<HostId>, count: usize) -> Vec<BTreeSet<Host
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::{ControlCommand, HostSpec, TakeoverReason};
+    use crate::control::{ControlCommand, HostSpec, LogFormat, SiteSpec, TakeoverReason};
     use crate::fixtures::{Log, host_spec, hub, site};
     use crate::ids::NodeId;
 
@@ -276,5 +302,42 @@ mod tests {
     fn combinations_lists_every_pair_once() {
         assert_eq!(combinations(&set(&[1, 2, 3]), 2), [set(&[1, 2]), set(&[1, 3]), set(&[2, 3])]);
         assert_eq!(combinations(&set(&[1]), 2), []);
+    }
+
+    fn limit(log: &mut Log, node: u64, sites_max: u32) {
+        let _ = log.apply(ControlCommand::RaiseFormat { format: LogFormat::WATCHED_SITES });
+        log.must(ControlCommand::LimitWatchedSites { host: hub(node), sites_max });
+    }
+
+    fn prefer(log: &mut Log, n: u64) {
+        let spec = SiteSpec { priority: u8::MAX, ..log.state.sites()[&site(n)].spec.clone() };
+        log.must(ControlCommand::SetSite { site: site(n), spec });
+    }
+
+    #[test]
+    fn a_site_beyond_the_lowest_limit_gets_neither_a_standby_nor_a_prober() {
+        let mut log = Log::fleet(3);
+        (4..=6).for_each(|n| log.add_site(n));
+        prefer(&mut log, 6);
+        limit(&mut log, 1, 6);
+        assert!(unwatched_sites(&log.state).is_empty() && log.state.backup_prober(&site(5)).is_some());
+
+        limit(&mut log, 2, 4);
+        assert_eq!(unwatched_sites(&log.state), [&site(4), &site(5)].into());
+        let placement = place_standbys(&log.state, |_| false);
+        assert_eq!(Vec::from_iter(placement.placed.into_keys()), [1, 2, 3, 6].map(site));
+        assert_eq!(placement.unplaced[&site(4)].reasons[&hub(3)], IneligibleReason::Unwatched);
+        assert!(log.state.backup_prober(&site(5)).is_none() && log.state.backup_prober(&site(1)).is_some());
+
+        log.must(ControlCommand::RevokeHost { host: hub(2) });
+        assert!(unwatched_sites(&log.state).is_empty());
+    }
+
+    #[test]
+    fn a_lower_limit_costs_the_lowest_priorities_their_places() {
+        let mut log = Log::fleet(3);
+        prefer(&mut log, 3);
+        limit(&mut log, 1, 1);
+        assert_eq!(unwatched_sites(&log.state), [&site(1), &site(2)].into());
     }
 }

@@ -108,7 +108,9 @@ type ProposalKey = (Discriminant<ControlCommand>, String);
 /// written.
 fn key_of(command: &ControlCommand) -> Option<ProposalKey> {
     let subject = match command {
-        ControlCommand::SetHost { host, .. } => host.as_str(),
+        ControlCommand::SetHost { host, .. } | ControlCommand::LimitWatchedSites { host, .. } => {
+            host.as_str()
+        }
         _ => command.site()?.as_str(),
     };
     Some((discriminant(command), subject.to_owned()))

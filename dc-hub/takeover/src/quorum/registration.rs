@@ -142,6 +142,7 @@ impl Registration {
         if all {
             self.unfinished = self.sites.keys().cloned().collect();
             commands.extend(self.host(state));
+            commands.extend(self.watch_limit(state));
             commands.extend(time.into_iter().flat_map(|time| self.expired_holds(state, time)));
         }
         commands.extend(self.steps(now, state));
@@ -207,6 +208,17 @@ impl Registration {
         let has_news = self.own.full || known.is_some() || policy.domain != self.own.host.as_str();
         let wanted = has_news && known.is_none_or(|known| known.spec != spec && !known.revoked);
         wanted.then(|| ControlCommand::SetHost { host: self.own.host.clone(), spec })
+    }
+
+    /// This node's limit enters the log only when the hub comes near it, since that raises the log's format.
+    fn watch_limit(&self, state: &ControlState) -> Option<ControlCommand> {
+        let known = state.hosts().get(&self.own.host).filter(|known| self.own.full && !known.revoked)?;
+        let sites_max = self.own.policy.sites_max;
+        let matters =
+            known.sites_max.is_some() || wire::limits::is_near(state.sites().len(), sites_max as usize);
+        let host = self.own.host.clone();
+        (matters && known.sites_max != Some(sites_max))
+            .then_some(ControlCommand::LimitWatchedSites { host, sites_max })
     }
 
     /// The first missing step of a site's registration. Each step depends on the one before.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use api::status::{StandbyCamera, StandbyModule, UnprotectedCause};
 use decide::control::{CommandRefusal, ControlState, HostKind, IneligibleReason, SiteRecord};
-use decide::standby::admission::needs_standby;
+use decide::standby::admission::{needs_standby, unwatched_sites};
 use decide::{CameraId, HostId, SiteId};
 
 use super::Quorum;
@@ -40,7 +40,7 @@ impl Quorum {
         StandbyCamera { modules, ..known.report() }
     }
 
-    /// The cameras of sites that need a standby while no host may be one, as when all nodes are being drained. Nobody probes these
+    /// The cameras of sites that need a standby while no host may be one, as when all nodes are being drained or can watch no more sites. Nobody probes these
     /// cameras, so no node reports on them.
     pub fn cameras_without_possible_standby(&self, state: &ControlState) -> BTreeMap<String, StandbyCamera> {
         let has_none = |(name, site): &(&SiteId, &Arc<SiteRecord>)| {
@@ -64,6 +64,7 @@ impl Quorum {
         if site.placement.is_some() || !needs_standby(site) {
             return BTreeMap::new();
         }
+        let is_unwatched = unwatched_sites(state).contains(name);
         let reason = |host: &HostId| {
             let why = match state.check_eligible(name, host) {
                 Err(CommandRefusal::NotEligible { why: IneligibleReason::Revoked, .. }) => return None,
@@ -71,6 +72,7 @@ impl Quorum {
                 _ if site.holder() == host => "it records the site already".to_owned(),
                 Err(CommandRefusal::NotEligible { why, .. }) => why.to_string(),
                 Err(refusal) => refusal.to_string(),
+                Ok(()) if is_unwatched => IneligibleReason::Unwatched.to_string(),
                 Ok(()) => "it has room, but hasn't reported on the site's cameras yet".to_owned(),
             };
             Some((host.to_string(), why))

@@ -589,7 +589,7 @@ fn log_event(event: &ControlEvent) {
                 match how {
                     CameraHandoverState::ReleasedToSite => tracing::warn!(
                         %camera,
-                        "the camera may allow only one RTSP session: disconnecting the standby so that the site can connect. If that works, set camera.single_session in the site's configuration"
+                        "the camera may allow only one RTSP session: disconnecting the standby so that the site can connect"
                     ),
                     CameraHandoverState::TakenBack => tracing::warn!(
                         %camera,

@@ -147,7 +147,7 @@ fn log_status(log: ReplicaStatus) -> shown::LogStatus {
     }
 }
 
-fn host(HostRecord { spec, revoked }: &HostRecord) -> shown::HostRecord {
+fn host(HostRecord { spec, revoked, sites_max: _ }: &HostRecord) -> shown::HostRecord {
     let kind = match &spec.kind {
         HostKind::Node(node) => shown::HostKind::Node(node.0),
         HostKind::Site(site) => shown::HostKind::Site(site.to_string()),

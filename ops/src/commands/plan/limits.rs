@@ -42,7 +42,12 @@ pub(super) fn describe(limits: &[PlannedLimit], colours: bool) -> String {
     for PlannedLimit { node, limit } in limits {
         let figures = [limit.used, limit.max].map(|figure| number(figure.unwrap_or_default()));
         let names = [clean(&limit.what), clean(node.as_deref().unwrap_or_default())].map(|name| cell(&name));
-        let verdict = cell(if limit.is_reached { "reached" } else { "" }).tone(Tone::Bad);
+        let verdict = match limit.is_reached {
+            true => "reached",
+            false if limit.is_nearly_reached() => "nearly reached",
+            false => "",
+        };
+        let verdict = cell(verdict).tone(Tone::Bad);
         table.row(names.into_iter().chain(figures).chain([verdict]));
     }
     table.render(colours)

@@ -34,11 +34,21 @@ impl LimitUse {
         Self { name, what, site: site.map(SiteId::to_string), used: None, max: None, is_reached: true }
     }
 
+    /// Whether a node watches nine tenths of the sites that it can. Further ones would be unprotected, so that is said beforehand.
+    pub fn is_nearly_reached(&self) -> bool {
+        let is_near = self.used.zip(self.max).is_some_and(|(used, max)| limits::is_near(used, max));
+        self.name == limits::WATCHED_SITES.name && is_near && !self.is_reached
+    }
+
     pub(super) fn problem(&self) -> Option<Problem> {
-        if !self.is_reached {
+        if !self.is_reached && !self.is_nearly_reached() {
             return None;
         }
         let what = match &self.site {
+            _ if !self.is_reached => format!("the limit on {} is nearly reached", self.what),
+            Some(site) if self.name == limits::WATCHED_SITES.name => {
+                format!("site {site} has no standby, since the nodes can't watch that many sites")
+            }
             Some(site) if self.name == limits::STANDBY_STREAMS.name => {
                 format!("site {site} has no standby, since no node has room for it")
             }

@@ -64,8 +64,16 @@ impl ControlState {
                 return Err(CommandRefusal::HostNameTaken(host.clone()));
             }
             Some(known) => known.spec = spec.clone(),
-            None => hosts.insert(host.clone(), HostRecord { spec: spec.clone(), revoked: false }),
+            None => {
+                hosts.insert(host.clone(), HostRecord { spec: spec.clone(), revoked: false, sites_max: None })
+            }
         }
+        Ok(Vec::new())
+    }
+
+    pub(super) fn limit_watched_sites(&mut self, host: &HostId, sites_max: u32) -> Applied {
+        let known = Arc::make_mut(&mut self.hosts).get_mut(host);
+        known.ok_or_else(|| CommandRefusal::UnknownHost(host.clone()))?.sites_max = Some(sites_max);
         Ok(Vec::new())
     }
 

@@ -59,6 +59,9 @@ impl ControlState {
             ControlCommand::AddNode { node, role } => self.add_node(*node, *role),
             ControlCommand::Membership(membership) => Ok(self.change_membership(membership)),
             ControlCommand::SetHost { host, spec } => self.set_host(host, spec),
+            ControlCommand::LimitWatchedSites { host, sites_max } => {
+                self.limit_watched_sites(host, *sites_max)
+            }
             ControlCommand::RevokeHost { host } => self.revoke_host(host),
             ControlCommand::SetSite { site, spec } => self.set_site(site, spec),
             ControlCommand::RevokeSite { site, until } => self.revoke_site(site, *until),

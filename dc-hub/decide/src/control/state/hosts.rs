@@ -67,8 +67,19 @@ impl ControlState {
         self.hosts.nodes().filter(|(_, host)| host.revoked).map(|(id, _)| id)
     }
 
+    /// How many sites the hub can watch, if a node has said that this matters. Every node watches all of them.
+    pub fn watched_sites_max(&self) -> Option<usize> {
+        let is_member = |host: &HostRecord| match host.spec.kind {
+            HostKind::Node(node) => !host.revoked && self.nodes.get(&node).is_some_and(|node| !node.removed),
+            HostKind::Site(_) => false,
+        };
+        let limits = self.hosts.nodes().filter_map(|(_, host)| host.sites_max.filter(|_| is_member(host)));
+        limits.min().map(|sites| sites as usize)
+    }
+
     /// A second node that probes a site's cameras, in case the standby's host fails together with the site's
-    /// recorder. It is in another failure domain if possible. No capacity is reserved there.
+    /// recorder. It is in another failure domain if possible. No capacity is reserved there. In a hub with more sites
+    /// than it can watch, those without a standby have none.
     pub fn backup_prober(&self, site: &SiteId) -> Option<&HostId> {
         self.backup_prober_of(site, self.site(site)?)
     }
@@ -80,7 +91,8 @@ impl ControlState {
     }
 
     fn backup_prober_of(&self, name: &SiteId, site: &SiteRecord) -> Option<&HostId> {
-        if site.revoked {
+        let is_crowded = || self.watched_sites_max().is_some_and(|max| self.sites.len() > max);
+        if site.revoked || (site.present_or_next_standby().is_none() && is_crowded()) {
             return None;
         }
         let home = self.hosts.get(&site.spec.home).map(|host| &host.spec.domain);

@@ -1,11 +1,13 @@
 //! Assigns a standby host to every site that needs one.
 
+use std::sync::Arc;
+
 use super::{Leader, Proposals, SiteView};
-use crate::control::{ControlCommand, ControlState, StandbyRoom};
-use crate::ids::HostId;
+use crate::control::{ControlCommand, ControlState, SiteRecord, StandbyRoom};
+use crate::ids::{HostId, SiteId};
 use crate::quorum::output::QuorumAction;
 use crate::quorum::retry::ProposalKind;
-use crate::standby::admission::{committed_rooms, needs_standby, place_standbys};
+use crate::standby::admission::{committed_rooms, needs_standby, place_standbys, unwatched_sites};
 
 impl Leader {
     /// Replaces a standby host that is not eligible any more or sends no reports. If the site's recorder is
@@ -52,8 +54,13 @@ impl Leader {
             says.out.push(QuorumAction::Propose(ControlCommand::ShareRoomByPriority));
         }
         let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
+        let unwatched = unwatched_sites(state);
+        let is_settled = |(name, site): (&SiteId, &Arc<SiteRecord>)| match unwatched.contains(name) {
+            true => site.placement.is_none() && site.colocated_hosts.is_empty(),
+            false => site.placement.is_some(),
+        };
         if !std::mem::take(&mut self.has_lost_a_host)
-            && wanting.clone().all(|(_, site)| site.placement.is_some())
+            && wanting.clone().all(is_settled)
             && !committed_rooms(state).values().any(StandbyRoom::is_overcommitted)
         {
             return;

@@ -18,6 +18,7 @@ fn register() -> Registration {
         full: true,
         policy: StandbyPolicy {
             sites_at_once: None,
+            sites_max: 500,
             streams_max: 8,
             rate_bps_max: 100_000_000,
             domain: "here".into(),

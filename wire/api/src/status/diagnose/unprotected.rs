@@ -22,7 +22,8 @@ pub(super) fn cameras(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
             _ if without_network.contains(site) => true,
             Some(Cause::NoAnswer) => has_failing_gateway(hub, site, now),
             Some(Cause::NoUplink) => is_line_accounted_for(hub, site, now),
-            Some(Cause::TooManyCameras) => has_too_many_cameras(hub, site),
+            Some(Cause::TooManyCameras) => is_beyond(hub, site, &limits::STANDBY_CAMERAS),
+            Some(Cause::NoStandby) => is_beyond(hub, site, &limits::WATCHED_SITES),
             _ => false,
         };
         if !is_reported {
@@ -69,9 +70,9 @@ fn is_line_accounted_for(hub: &HubStatus, site: &str, now: UnixMicros) -> bool {
         })
 }
 
-fn has_too_many_cameras(hub: &HubStatus, site: &str) -> bool {
+fn is_beyond(hub: &HubStatus, site: &str, which: &limits::Limit) -> bool {
     let mut reached = hub.limits.iter().filter(|limit| limit.is_reached);
-    reached.any(|limit| limit.name == limits::STANDBY_CAMERAS.name && limit.site.as_deref() == Some(site))
+    reached.any(|limit| limit.name == which.name && limit.site.as_deref() == Some(site))
 }
 
 #[cfg(test)]
