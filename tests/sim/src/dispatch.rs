@@ -60,6 +60,7 @@ impl World {
             | Event::Status
             | Event::GatewayBeat(_)
             | Event::ChallengeArrives { .. }
+            | Event::RecordingDue(_)
             | Event::TakeoverDue { .. } => None,
         }
     }
@@ -146,6 +147,7 @@ impl World {
             Event::CamerasGiveUp { node, incarnation } => self.time_out_camera_sessions(node, incarnation),
             Event::Status => self.refresh_status(),
             Event::TakeoverDue { site, died } => self.takeover_due(site, died),
+            Event::RecordingDue(site) => self.recording_due(site),
             Event::Journal { vault, .. } => self.journal_synced(vault),
             Event::Index { vault, .. } => self.index_synced(vault),
             Event::Assembled { vault, assembly, .. } => self.assembled(vault, *assembly),

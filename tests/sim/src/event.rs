@@ -110,6 +110,8 @@ pub enum Event {
     Status,
     /// The deadline for taking over a dead recorder expires.
     TakeoverDue { site: SiteIx, died: Time },
+    /// Even late nodes must be recording the site of a dead recorder by now.
+    RecordingDue(SiteIx),
 }
 
 // Keep events small, because they are moved often.

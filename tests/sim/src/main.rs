@@ -37,6 +37,9 @@ struct Arguments {
     /// Simulate ten minutes per seed of overloaded hub nodes, to which all sites reconnect at once.
     #[arg(long, conflicts_with_all = ["flapping", "status", "gateways", "store"])]
     crowds: bool,
+    /// Simulate ten minutes per seed of recorders that die behind thin lines with varying rates, while nodes are late.
+    #[arg(long, conflicts_with_all = ["flapping", "status", "gateways", "store", "crowds"])]
+    strain: bool,
     /// Disable one rule. The run is then expected to fail.
     #[arg(long)]
     mutant: Option<Mutant>,
@@ -58,6 +61,7 @@ impl Arguments {
             (_, true) => run::Suite::Status,
             _ if self.gateways => run::Suite::Gateways,
             _ if self.crowds => run::Suite::Crowds,
+            _ if self.strain => run::Suite::Strain,
             _ if self.store => run::Suite::Store,
             _ => self.mutant.map_or(run::Suite::Everything, Mutant::suite),
         }

@@ -74,6 +74,8 @@ pub struct Params {
     pub gateways: Option<GatewayLine>,
     /// Whether to check that no running recorder is taken over. Requires a hub without faults.
     pub isolation_holds: bool,
+    /// Whether to check what is recorded after each death. Requires that only lateness, thin lines and rain are in the way.
+    pub is_strained: bool,
     pub settings: decide::quorum::QuorumSettings,
     pub runner: decide::standby::StandbyRunnerSettings,
     /// Replication mode by camera index. Cameras beyond the end replicate live.
@@ -125,6 +127,7 @@ impl Params {
             backoff_holds: false,
             gateways: None,
             isolation_holds: false,
+            is_strained: false,
             settings: decide::quorum::QuorumSettings { hand_over_again: secs(120), ..Default::default() },
             runner: decide::standby::StandbyRunnerSettings::default(),
             replicate: replicate(seed),
@@ -209,6 +212,13 @@ impl Params {
     pub fn crowds(seed: u64) -> Self {
         let sites = *Chance::of(seed, "crowds").pick(&[4, 8, 16]);
         Self { sites, backoff_holds: false, isolation_holds: true, faulty: secs(600), ..Self::flapping(seed) }
+    }
+
+    /// Parameters for the suite of strain.
+    pub fn strain(seed: u64) -> Self {
+        let mut chance = Chance::of(seed, "strain");
+        let sites = *chance.pick(&[1, 2, 4]);
+        Self { sites, cameras: *chance.pick(&[1, 2, 3]), is_strained: true, ..Self::crowds(seed) }
     }
 
     /// The length of the whole run.

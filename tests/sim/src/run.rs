@@ -51,6 +51,8 @@ pub enum Suite {
     Gateways,
     /// Overloaded nodes, and all sites reconnecting at once.
     Crowds,
+    /// Recorders that die behind thin lines with varying rates, while nodes are late.
+    Strain,
     /// A hub with an object store.
     Store,
 }
@@ -61,7 +63,7 @@ impl Suite {
         match self {
             Self::Everything => seeds >= 1000 && state < State::ConnectedBeforeUpload,
             Self::Store => seeds >= 100 && state >= State::ConnectedBeforeUpload,
-            Self::Flapping | Self::Status | Self::Gateways | Self::Crowds => false,
+            Self::Flapping | Self::Status | Self::Gateways | Self::Crowds | Self::Strain => false,
         }
     }
 
@@ -73,6 +75,7 @@ impl Suite {
             Self::Status => " --status",
             Self::Gateways => " --gateways",
             Self::Crowds => " --crowds",
+            Self::Strain => " --strain",
             Self::Store => " --store",
         }
     }
@@ -132,6 +135,11 @@ fn in_main_world(suite: Suite, seed: u64, mutant: Option<Mutant>, trace: bool) -
         Suite::Crowds => {
             let params = Params::crowds(seed);
             let plan = plan::crowds(&params);
+            (params, plan)
+        }
+        Suite::Strain => {
+            let params = Params::strain(seed);
+            let plan = plan::strain(&params);
             (params, plan)
         }
         Suite::Status => {

@@ -51,6 +51,11 @@ fn overloaded_nodes_take_over_no_running_recorder() {
 }
 
 #[test]
+fn late_nodes_record_what_a_dead_recorders_thin_line_carries() {
+    assert_eq!(play(Suite::Strain, 0, 24).activations, 48);
+}
+
+#[test]
 fn the_jobs_of_a_hub_with_a_store_break_nothing() {
     let summary = play(Suite::Store, 0, 8);
     for state in [State::WipedBeforeUpload, State::SitesMoved, State::IndexObjectWaited, State::LateHold] {

@@ -11,7 +11,8 @@ use crate::indices::HubIx;
 use crate::params::Params;
 use crate::state::control::Names;
 
-const MEGABIT: u64 = 1_000_000;
+pub const MEGABIT: u64 = 1_000_000;
+pub const UPLINK_MBIT: u64 = 100;
 /// Issue time of each site's initial certificate.
 pub const CERTIFICATE: wire::UnixMicros = wire::UnixMicros(1);
 
@@ -49,7 +50,7 @@ pub fn commands(params: &Params, names: &Names) -> Vec<ControlCommand> {
             priority: 5,
             tier: StandbyTier::Warm,
             failback: failback(params),
-            uplink: BitsPerSecond(100 * MEGABIT),
+            uplink: BitsPerSecond(UPLINK_MBIT * MEGABIT),
             streams_max: u32::MAX,
             prefer: Vec::new(),
         };

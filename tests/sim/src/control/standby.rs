@@ -47,9 +47,13 @@ impl World {
             }
             let act = runner.review_head_start(now, &prober.report(now), |_, _| false);
             self.stage.reach.note_if(matches!(act, Some(StandbyAction::BeginHeadStart(_))), State::HeadStart);
+            if act == Some(StandbyAction::DropHeadStart) {
+                self.check_dropped_head_start(hub, site);
+            }
         }
-        let answering = prober.answering();
-        let Some(act) = runner.next(now, answering) else { return };
+        let state = &mut self.hubs[hub.index()];
+        let answering = state.probers[site.index()].answering();
+        let Some(act) = state.runners[site.index()].next(now, answering) else { return };
         self.act(hub, site, act);
         let incarnation = self.stage.node(node).incarnation;
         self.stage.after(ms(51), Event::Step { hub, incarnation, site });

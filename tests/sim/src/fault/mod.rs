@@ -48,6 +48,10 @@ pub enum Fault {
     Pause(NodeIx),
     /// A hub node is overloaded: it reads heartbeats only at this interval, and takes half of it for each site that reconnects.
     Slow(NodeIx, Duration),
+    /// A site measures that its line carries only so many Mbit/s.
+    Thin(SiteIx, u32),
+    /// A site measures that its cameras send ten times their rates.
+    Rain(SiteIx),
     /// A camera is without power.
     Camera(SiteIx, usize),
     /// A wall clock jumps by this many seconds.

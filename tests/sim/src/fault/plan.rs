@@ -208,6 +208,29 @@ pub fn crowds(params: &Params) -> Vec<ScheduledFault> {
     plan
 }
 
+/// Recorders die while nodes are late, their lines are thin, and their cameras' rates are or were high.
+pub fn strain(params: &Params) -> Vec<ScheduledFault> {
+    let mut chance = Chance::of(params.seed, "strained deaths");
+    let mut plan = Vec::new();
+    for start in [30, 330].map(|start| Time::ZERO + secs(start)) {
+        let site = NodeIx::at(chance.below(params.sites));
+        let thin = Fault::Thin(SiteIx(site.0), *chance.pick(&[3, 6, 12, 60]));
+        plan.push(ScheduledFault { at: start, fault: thin, lasts: secs(200) });
+        if chance.permille(667) {
+            let (at, lasts) = (start + chance.span(secs(5), secs(40)), chance.span(secs(10), secs(60)));
+            plan.push(ScheduledFault { at, fault: Fault::Rain(SiteIx(site.0)), lasts });
+        }
+        for hub in (0..params.hubs).map(|hub| NodeIx::at(params.sites + hub)) {
+            let fault = Fault::Slow(hub, chance.span(ms(200), secs(3)));
+            let (at, lasts) = (start + chance.span(secs(30), secs(65)), chance.span(secs(5), secs(90)));
+            plan.extend(chance.permille(750).then_some(ScheduledFault { at, fault, lasts }));
+        }
+        let fault = if chance.coin() { Fault::Kill(site) } else { Fault::Power(site) };
+        plan.push(ScheduledFault { at: start + secs(60), fault, lasts: secs(60) });
+    }
+    plan
+}
+
 /// The length of a link outage: roughly log-uniform from 100 ms to 40 s.
 fn flap(chance: &mut Chance) -> Duration {
     let scale = chance.between(0, 8);

@@ -26,8 +26,13 @@ impl World {
         self.begin(&planned.fault);
         if let Fault::Kill(node) | Fault::Power(node) = planned.fault {
             self.note_death(node, calm_since);
+            self.expect_recording(node, planned.lasts);
         }
         self.reconcile_log();
+    }
+
+    pub fn active_faults(&self) -> impl Iterator<Item = &Fault> {
+        self.active.iter().map(|index| &self.plan[*index].fault)
     }
 
     /// Ends a fault if it is still active.
@@ -62,6 +67,7 @@ impl World {
             }
             Fault::Pause(node) => self.pause(node),
             Fault::Slow(node, by) => self.stage.node_mut(node).lag += by,
+            Fault::Thin(..) | Fault::Rain(_) => self.register_sites(),
             Fault::Camera(site, camera) => self.camera_down(site, camera),
             Fault::Wall(node, by) => {
                 let jump = Duration::from_secs(by.unsigned_abs());
@@ -118,6 +124,7 @@ impl World {
                 }
             }
             Fault::Slow(node, by) => self.stage.node_mut(node).lag -= by,
+            Fault::Thin(..) | Fault::Rain(_) => self.register_sites(),
             Fault::Camera(site, camera) => self.camera_up(site, camera),
             Fault::Stall(node, by) => self.stage.node_mut(node).disk_stall -= by,
             Fault::Dark(site) => self.restore_site_power(site),

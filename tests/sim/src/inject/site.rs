@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
-use decide::control::{ControlCommand, SiteSpec, StandbyTier};
+use decide::control::{BitsPerSecond, ControlCommand, SiteSpec, StandbyTier};
 use decide::heartbeat::ShutdownNotice;
 use wire::UnixMicros;
 use wire::proto::GapCause;
 
 use crate::control::setup;
 use crate::event::Event;
+use crate::fault::Fault;
 use crate::indices::{HubIx, NodeIx, SiteIx};
 use crate::model::disk::WriteError;
 use crate::time::{Time, secs};
@@ -17,6 +18,7 @@ use crate::world::World;
 
 /// Time allowed for recording to resume after a full disk has space again.
 const AFTER_FULL: Duration = secs(5);
+const RAIN_FACTOR: u64 = 10;
 
 impl World {
     /// Announces a graceful shutdown to every reachable hub node.
@@ -127,15 +129,23 @@ impl World {
         let name = self.names.sites[site.index()].clone();
         let known = self.newest_state().site(&name)?;
         let tier = if own.unprotected > 0 { StandbyTier::None } else { StandbyTier::Warm };
-        if known.spec.tier != tier {
-            let spec = SiteSpec { tier, ..known.spec.clone() };
+        let thin = self.active_faults().find_map(|fault| match fault {
+            Fault::Thin(of, mbit) if *of == site => Some(u64::from(*mbit)),
+            _ => None,
+        });
+        let uplink = BitsPerSecond(thin.unwrap_or(setup::UPLINK_MBIT) * setup::MEGABIT);
+        if known.spec.tier != tier || known.spec.uplink != uplink {
+            let spec = SiteSpec { tier, uplink, ..known.spec.clone() };
             return Some(ControlCommand::SetSite { site: name, spec });
         }
         // A site without a standby registers no cameras.
-        let cameras = match tier {
+        let mut cameras = match tier {
             StandbyTier::None => Default::default(),
             _ => setup::cameras(&self.stage.params, &self.names, site.index()),
         };
+        if self.active_faults().any(|fault| *fault == Fault::Rain(site)) {
+            cameras.values_mut().for_each(|camera| camera.main_rate.0 *= RAIN_FACTOR);
+        }
         let new = known.cameras != cameras || known.certificate != own.certificate;
         new.then(|| ControlCommand::SetSiteConfig {
             site: name,

@@ -12,4 +12,5 @@ pub mod majority;
 pub mod recording;
 pub mod settled;
 pub mod status;
+pub mod strain;
 pub mod takeover;
