@@ -17,12 +17,17 @@ pub struct Disk {
 impl Disk {
     /// Creates and mounts a disk.
     pub fn mount(at: &Path) -> anyhow::Result<Self> {
+        Self::in_image(at, &at.with_extension("disk"), BYTES)
+    }
+
+    /// Creates a disk of this size in the file `image`, and mounts it.
+    pub fn in_image(at: &Path, image: &Path, bytes: u64) -> anyhow::Result<Self> {
         std::fs::create_dir_all(at).with_context(|| format!("make {}", at.display()))?;
-        let image = at.with_extension("disk");
-        let file = std::fs::File::create(&image).context("make a disk")?;
-        file.set_len(BYTES).context("make a disk")?;
-        run("mkfs.ext4", &["-q".as_ref(), "-F".as_ref(), image.as_ref()])?;
-        run("mount", &["-o".as_ref(), "loop".as_ref(), image.as_ref(), at])?;
+        let file = std::fs::File::create(image).context("make a disk")?;
+        file.set_len(bytes).context("make a disk")?;
+        // Otherwise the kernel fills its tables with zeros while it is in use.
+        run("mkfs.ext4", &["-q".as_ref(), "-F".as_ref(), "-Eassume_storage_prezeroed=1".as_ref(), image])?;
+        run("mount", &["-o".as_ref(), "loop".as_ref(), image, at])?;
         Ok(Self { at: at.to_owned() })
     }
 

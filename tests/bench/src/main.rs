@@ -37,6 +37,7 @@ mod shop;
 mod shop_cameras;
 mod shop_footage;
 mod signing;
+mod slow_site;
 mod soak;
 mod store;
 mod storm;
@@ -88,7 +89,7 @@ enum Command {
     Ingest(ingest::Args),
     /// Live footage of many sites at one hub node: processor time, its growth with the load, and acknowledgements
     LiveIngest(live_ingest::Args),
-    /// The live footage that a hub node takes with one and with several disks that sync slowly; needs root
+    /// The live footage that a hub node takes with one and with several disks that sync slowly, and a site on such a disk; needs root
     SlowDisks(live_ingest::slow_disks::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),

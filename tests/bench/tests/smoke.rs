@@ -102,9 +102,10 @@ fn a_backlog_is_moved_by_every_contender() {
 }
 
 #[test]
-#[ignore = "long: two hubs on slow disks; ops/test.sh --long"]
+#[ignore = "long: two hubs and a site on slow disks; ops/test.sh --long"]
 fn every_slow_disk_gets_footage() {
-    let summary = summary("slow-disks --disks 2 --sites 4 --warm-s 2 --for 3");
+    let summary = summary("slow-disks --disks 2 --sites 4 --warm-s 2 --for 3 --site-s 5");
+    assert_eq!(summary["frames_lost"], 0.0, "{summary}");
     let busy = summary["several"]["busy"].as_array().unwrap();
     assert!(busy.len() == 2 && busy.iter().all(|share| share.as_f64().unwrap() > 0.0), "{summary}");
 }

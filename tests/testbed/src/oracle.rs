@@ -32,6 +32,8 @@ pub struct Sent {
     pub n: u64,
     /// The camera's wall clock.
     pub wall_us: i64,
+    /// The length of what is hashed.
+    pub bytes: u64,
     /// Lower-case hex.
     pub sha256: String,
 }

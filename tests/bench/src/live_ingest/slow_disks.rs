@@ -1,4 +1,5 @@
-//! `holdfast-bench slow-disks`: how much live footage a hub node takes with one disk that syncs slowly, and with several.
+//! `holdfast-bench slow-disks`: how much live footage a hub node takes with one disk that syncs slowly, and with several. Its
+//! [site](crate::slow_site) is measured by itself.
 //!
 //! A disk is the torture tests' file system in memory. It does one sync at a time, in order, and nothing else takes time. The
 //! first also has the journal and the index. Segments are short and small, so that few cameras keep the disks busy.
@@ -15,6 +16,7 @@ use wire::clock::now;
 
 use super::load::{Load, LoadPlan};
 use super::site::Pace;
+use crate::findings::{Aim, Findings};
 use crate::loopback::{Installation, LoopbackPlan};
 
 const LOAD: LoadPlan = LoadPlan { cameras: 4, kbit: 50, pace: Pace::Acknowledged };
@@ -25,10 +27,19 @@ const SHARE_MIN: f64 = 0.8;
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Args {
+    /// Measure only this machine
+    #[arg(long, value_enum)]
+    only: Option<Machine>,
+    /// Kbit/s of each of the site's four main streams. Their sub streams have a fifth of that
+    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(100..=4_000))]
+    kbit: u32,
+    /// Seconds in which the site records with each length of a sync
+    #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u64).range(1..=120))]
+    site_s: u64,
     /// How many disks are compared with one
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u8).range(2..=16))]
     disks: u8,
-    /// How long a sync takes
+    /// How long a sync takes at the node
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=1000))]
     sync_ms: u64,
     /// Sites with four cameras; each camera offers a segment a second
@@ -48,6 +59,12 @@ pub(crate) struct Args {
     json: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Machine {
+    Node,
+    Site,
+}
+
 #[derive(Serialize)]
 struct Capacity {
     disks: u8,
@@ -58,8 +75,19 @@ struct Capacity {
     syncs_per_segment: f64,
 }
 
-/// Returns whether the target is met.
+/// Returns whether the targets are met.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
+    let mut found = Findings::default();
+    if args.only != Some(Machine::Site) {
+        compare_disks(args, &mut found)?;
+    }
+    if args.only != Some(Machine::Node) {
+        crate::slow_site::measure(args.kbit, Duration::from_secs(args.site_s), &mut found)?;
+    }
+    Ok(found.conclude(args.json))
+}
+
+fn compare_disks(args: &Args, found: &mut Findings) -> anyhow::Result<()> {
     let (one, several) = (measure(1, args)?, measure(args.disks, args)?);
     let (ratio, ratio_min) = (several.segments_per_s / one.segments_per_s, SHARE_MIN * f64::from(args.disks));
     eprintln!("{} disks take {ratio:.2} times what one does; the target is {ratio_min:.1}", args.disks);
@@ -67,15 +95,12 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     if several.segments_per_s > SHARE_MIN * offered_per_s {
         eprintln!("the cameras offer only {offered_per_s} segments a second: try more --sites");
     }
-    let ok = ratio >= ratio_min;
-    if args.json {
-        let line = json!({
-            "sync_ms": args.sync_ms, "offered_per_s": offered_per_s, "one": one, "several": several, "ratio": ratio,
-            "ok": ok,
-        });
-        println!("{line}");
-    }
-    Ok(ok)
+    found.state("ratio", ratio, Some(Aim::AtLeast(ratio_min)));
+    found.summarize("sync_ms", json!(args.sync_ms));
+    found.summarize("offered_per_s", json!(offered_per_s));
+    found.summarize("one", json!(one));
+    found.summarize("several", json!(several));
+    Ok(())
 }
 
 fn measure(count: u8, args: &Args) -> anyhow::Result<Capacity> {
@@ -130,7 +155,8 @@ fn saturate(installation: &Installation, disks: &[Disk], args: &Args) -> anyhow:
     })
 }
 
-fn slow_down(disk: &Disk, sync: Duration, is_over: &AtomicBool) {
+/// Lets each sync take this long, one after the other.
+pub(crate) fn slow_down(disk: &Disk, sync: Duration, is_over: &AtomicBool) {
     disk.hold_sync(0);
     while !is_over.load(Ordering::SeqCst) {
         if disk.await_held(sync) {

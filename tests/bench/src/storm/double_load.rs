@@ -12,7 +12,7 @@ use testbed::rig::Daemon;
 use wire::clock::now;
 
 use super::fleet::{Deaths, Fleet, Said};
-use super::{Args, cores, false_starts, judge_return, share};
+use super::{Args, OVERLOADED_GAP_MAX_S, cores, false_starts, judge_return, share};
 use crate::cpu::Snapshot;
 use crate::findings::{Aim, Findings};
 
@@ -145,7 +145,7 @@ pub(super) fn run(fleet: &mut Fleet<'_>, args: &Args, found: &mut Findings) -> a
     let takeovers = fleet.end_recorders(deaths, Deaths::HalfSilent, TAKEOVER_MAX)?;
     let limit_s = TAKEOVER_MAX.as_secs_f64();
     found.at_most("decided_max_s", share(&takeovers, |one| one.decided_s, 1.0), limit_s);
-    found.at_most("gap_max_s", share(&takeovers, |one| one.gap_s, 1.0), limit_s);
+    found.at_most("gap_max_s", share(&takeovers, |one| one.gap_s, 1.0), OVERLOADED_GAP_MAX_S);
     found.note("gap_min_s", share(&takeovers, |one| one.gap_s, 0.0));
     let false_takeovers = fleet.false_takeovers()?;
     found.at_most("false_takeovers_in_all", false_takeovers as f64, 0.0);

@@ -22,6 +22,7 @@ use crate::loopback::Installation;
 
 /// As an agent's.
 const BEAT: Duration = Duration::from_millis(500);
+const NO_STANDBY: &str = "NOT protected: the site has no standby";
 const JOINS_PER_S: u32 = 40;
 const PATIENCE: Duration = Duration::from_secs(180);
 /// A hub that stays overloaded waits up to five minutes for a silent recorder.
@@ -42,6 +43,8 @@ pub(super) struct Fleet<'a> {
     camera_server: SocketAddr,
     cameras_each: usize,
     kbit: u32,
+    /// How many sites the nodes were told that they can watch.
+    watched: Option<usize>,
     /// The sites before this one are dead.
     living_from: usize,
     /// One thread for all sites.
@@ -86,15 +89,17 @@ impl<'a> Fleet<'a> {
     /// Starts the nodes, with shared room for `at_once` failures. No site has joined yet.
     pub(super) fn start(
         installation: &'a Installation,
-        at_once: usize,
+        (at_once, watched): (usize, Option<usize>),
         cameras_each: usize,
         kbit: u32,
     ) -> anyhow::Result<Self> {
         // One site may take half of a node's streams.
         let streams = at_once.max(2) * cameras_each;
-        let room = [("SITES_AT_ONCE", at_once), ("STREAMS_MAX", streams), ("RATE_MBIT_MAX", streams)]
-            .map(|(key, value)| format!("HOLDFAST__STANDBY__{key}={value}"));
-        installation.start_nodes(&room)?;
+        let room = [("SITES_AT_ONCE", at_once), ("STREAMS_MAX", streams), ("RATE_MBIT_MAX", streams)];
+        let settings = room.into_iter().chain(watched.map(|sites| ("SITES_MAX", sites)));
+        installation.start_nodes(&Vec::from_iter(
+            settings.map(|(key, value)| format!("HOLDFAST__STANDBY__{key}={value}")),
+        ))?;
         let (runtime, camera_runtime) = (preferred_thread()?, preferred_thread()?);
         let clip = cameras::encode_clip()?;
         let camera_server = camera_runtime.block_on(async { cameras::start(clip) })?;
@@ -112,6 +117,7 @@ impl<'a> Fleet<'a> {
             camera_server,
             cameras_each,
             kbit,
+            watched,
             living_from: 0,
             runtime,
             camera_runtime,
@@ -147,6 +153,11 @@ impl<'a> Fleet<'a> {
     /// What the living sites record.
     pub(super) fn bytes_per_s(&self) -> f64 {
         self.living().flat_map(|site| &site.recordings).map(|one| one.lock().bytes_per_s()).sum()
+    }
+
+    /// How many sites the nodes must call unprotected.
+    fn unwatched(&self) -> usize {
+        self.watched.map_or(0, |watched| self.sites.len().saturating_sub(watched))
     }
 
     fn living(&self) -> impl Iterator<Item = &LightSite> {
@@ -209,7 +220,7 @@ impl<'a> Fleet<'a> {
         self.await_protection().map(|_| began.elapsed())
     }
 
-    /// How many sites there are for each reason.
+    /// How many sites there are for each reason, apart from those beyond what the nodes can watch.
     fn unprotected(&self, status: &Value) -> BTreeMap<String, usize> {
         let mut reasons = BTreeMap::new();
         for (at, (site, _)) in self.sites.iter().enumerate() {
@@ -227,6 +238,9 @@ impl<'a> Fleet<'a> {
             };
             *reasons.entry(reason).or_default() += 1;
         }
+        let without_standby: &mut usize = reasons.entry(json!(NO_STANDBY).to_string()).or_default();
+        *without_standby = without_standby.abs_diff(self.unwatched());
+        reasons.retain(|_, sites| *sites > 0);
         reasons
     }
 
@@ -333,8 +347,9 @@ impl<'a> Fleet<'a> {
         let is_current = back.elapsed() > FIRST_ANSWERS;
         if let Ok(status) = self.node()?.get("/status") {
             said.is_overload_named |= status["problems"].to_string().contains("node_overloaded");
-            if is_current && blamed_cameras(&status) > said.cameras_blamed {
-                said.cameras_blamed = blamed_cameras(&status);
+            let blamed = unprotected_cameras(&status).saturating_sub(self.unwatched() * self.cameras_each);
+            if is_current && blamed > said.cameras_blamed {
+                said.cameras_blamed = blamed;
                 eprintln!("  after {:.0?}: {:?}", back.elapsed(), self.unprotected(&status));
             }
         }
@@ -367,7 +382,7 @@ impl<'a> Fleet<'a> {
     }
 }
 
-fn blamed_cameras(status: &Value) -> usize {
+fn unprotected_cameras(status: &Value) -> usize {
     let cameras = status["standby_cameras"].as_object().into_iter().flat_map(|all| all.values());
     cameras.filter(|camera| camera["protected"] == false).count()
 }

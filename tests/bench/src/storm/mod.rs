@@ -16,6 +16,7 @@ use std::time::Duration;
 use anyhow::Context;
 use serde_json::json;
 use wire::clock::now;
+use wire::limits::WATCHED_SITES;
 
 use crate::cpu::{MachineTicks, Snapshot, memory_mb};
 use crate::findings::Findings;
@@ -23,6 +24,7 @@ use crate::loopback::{Installation, LoopbackPlan};
 use crate::series::quantile;
 use fleet::{Fleet, Said, Takeover};
 
+const NODES: usize = 3;
 /// The sites of the small hub, and the recorders that die one by one in each hub.
 const FEW: usize = 3;
 /// The limits, as multiples of the same figure in the small hub.
@@ -30,6 +32,8 @@ const SINGLE_GAP_MAX: f64 = 1.5;
 const COMMAND_MAX: f64 = 2.0;
 /// As a multiple of a single recorder's gap.
 const MANY_GAP_MAX: f64 = 3.0;
+/// Of any recorder that an overloaded hub has called protected.
+const OVERLOADED_GAP_MAX_S: f64 = 5.0;
 const CALM: Duration = Duration::from_secs(5);
 /// How long an overloaded hub is watched after its lines are back, before recorders die.
 const WATCHED: Duration = Duration::from_secs(65);
@@ -39,6 +43,7 @@ const CALM_PATIENCE: Duration = Duration::from_secs(45);
 pub(crate) struct Args {
     /// Sites of the large hub, or with --double-load the most that may join. Each takes nine file handles here
     #[arg(long, default_value_t = 600, value_parser = clap::value_parser!(u32).range(5..=5_000))]
+    #[arg(default_value_if("double_load", "true", "1200"))]
     sites: u32,
     /// Cameras of each site; 8 with --double-load. Each takes two more file handles
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=64))]
@@ -55,12 +60,15 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with = "calm")]
     one_core: bool,
     /// Give the nodes one core and the sites another, and let twice as many sites join as the nodes can receive. Dead recorders
-    /// must be taken over within 90 s, no running one may be, and a site may have two false starts
+    /// must be taken over with a gap of 5 s at most, no running one may be, and a site may have two false starts
     #[arg(long, conflicts_with_all = ["calm", "one_core"])]
     double_load: bool,
     /// How many sites the nodes can receive, if an earlier run with --double-load has found that out
     #[arg(long, value_name = "SITES", requires = "double_load")]
     capacity: Option<u32>,
+    /// The nodes' `standby.sites_max`. Nodes that share a core can't know that, so they are then told a third of one core's default
+    #[arg(long, value_name = "SITES", value_parser = clap::value_parser!(u32).range(1..=5_000))]
+    watched: Option<u32>,
     /// Recorders that die in one second; as many again die after a node has. With --double-load, 10 die once
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=2_000))]
     #[arg(default_value_if("double_load", "true", "10"))]
@@ -130,11 +138,13 @@ fn with_nodes<T>(
 ) -> anyhow::Result<T> {
     let dir = tempfile::Builder::new().prefix("holdfast-storm-").tempdir().context("make a folder")?;
     let installation = Installation::make(&LoopbackPlan {
-        nodes: 3,
+        nodes: NODES as _,
         has_cameras: true,
         ..LoopbackPlan::new(dir.path(), sites)
     })?;
-    let done = Fleet::start(&installation, at_once, args.cameras.into(), args.kbit)
+    let of_shared_core = (args.one_core || args.double_load).then_some(WATCHED_SITES.max / NODES);
+    let watched = args.watched.map(|sites| sites as usize).or(of_shared_core);
+    let done = Fleet::start(&installation, (at_once, watched), args.cameras.into(), args.kbit)
         .and_then(|mut fleet| work(&mut fleet));
     done.map_err(|error| installation.with_logs(error))
 }
@@ -198,7 +208,7 @@ fn overload(fleet: &mut Fleet<'_>, args: &Args, found: &mut Findings) -> anyhow:
     judge_return(fleet, &said, found)?;
     eprintln!("{} recorders die in one second", args.deaths);
     let takeovers = fleet.kill(args.deaths as usize)?;
-    found.note("many_gap_p99_s", share(&takeovers, |one| one.gap_s, 0.99));
+    found.at_most("gap_max_s", share(&takeovers, |one| one.gap_s, 1.0), OVERLOADED_GAP_MAX_S);
     found.note("many_decided_p99_s", share(&takeovers, |one| one.decided_s, 0.99));
     found.at_most("false_takeovers_in_all", fleet.false_takeovers()? as f64, 0.0);
     Ok(())

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use anyhow::ensure;
-use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_in, play_with};
-use holdfast_tests::scene::PATIENCE;
-use testbed::rig::eventually;
+use anyhow::{Context, ensure};
+use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_in, play_with, play_with_store};
+use holdfast_tests::scene::{CAMERA_SPEC, PATIENCE};
+use media::proof::verify_export;
+use testbed::rig::{CameraPlan, StoreKind, eventually};
 use wire::UnixMicros;
 use wire::clock::wall;
 
@@ -88,5 +89,61 @@ fn a_dead_recorders_cameras_are_kept_for_as_long_as_the_hub_has_no_majority() {
             );
             Ok(())
         })
+    });
+}
+
+#[test]
+#[ignore = "long"]
+fn five_nodes_that_have_lost_a_sites_keeper_export_its_last_seconds() {
+    /// A fragment dies with the recorder, and the one before may still be on its way.
+    const LOST_MAX: Duration = Duration::from_millis(1200);
+    let layout = Layout { hubs: 5, sites: 1, ..Layout::default() };
+    play_with_store(layout, StoreKind::Directory, "", |cluster, _| {
+        let keeper = cluster.vault_node(0)?;
+        cluster.hubs[keeper].await_stored(wall())?;
+        let living = &cluster.hubs[(keeper + 2) % 5];
+        [keeper, (keeper + 1) % 5].iter().try_for_each(|node| cluster.hubs[*node].kill().map(drop))?;
+        // The scene's own interval.
+        std::thread::sleep(Duration::from_secs(20));
+        let died = cluster.sites[0].kill()?;
+        let (from, to) = (died - Duration::from_secs(4), died + Duration::from_secs(4));
+        let path = format!("/sites/shop-1/cameras/{CAMERA}/export.mp4?from={}&to={}", from.0, to.0);
+        eventually("an export has the time until the death", 2 * PATIENCE, || {
+            let report = verify_export(&living.download(&path)?[..]);
+            let gaps = report.gaps.iter().filter(|gap| gap.from_us < died.0);
+            let lost_from = gaps.map(|gap| gap.from_us).chain([report.to_us]).min().context("it ends")?;
+            ensure!(
+                report.from_us <= from.0 && died.since(UnixMicros(lost_from)) <= LOST_MAX,
+                "{died:?}: {report:?}"
+            );
+            println!(
+                "{:?} are lost, as known after {:?}",
+                died.since(UnixMicros(lost_from)),
+                wall().since(died)
+            );
+            Ok(())
+        })
+    });
+}
+
+#[test]
+#[ignore = "long"]
+fn a_camera_that_serves_one_client_needs_no_setting_to_return_to_its_site() {
+    let camera = CameraPlan::new(CAMERA, format!("{CAMERA_SPEC},sessions=1"));
+    let cluster = Cluster::with_camera(Layout { hubs: 1, sites: 1, ..Layout::default() }, &camera).unwrap();
+    play_in(cluster, |cluster| {
+        let died = cluster.sites[0].kill()?;
+        cluster.await_recorded(&cluster.hubs[cluster.await_standby((0, 0))?], 0, died, 3.0)?;
+        cluster.start_agent(0)?;
+        eventually("the site has its authority back", 4 * PATIENCE, || {
+            ensure!(cluster.why(0, 0)?["known"]["life"] == "Home", "it hasn't");
+            Ok(())
+        })?;
+        cluster.await_recorded(&cluster.hubs[0], 0, wall(), 2.0)?;
+        for (from, to) in &cluster.account()?["shop-1"].holes {
+            println!("{:?} are missing", to.since(*from));
+            ensure!(to.since(*from) < Duration::from_secs(4), "{:?} are missing", to.since(*from));
+        }
+        Ok(())
     });
 }
