@@ -13,7 +13,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use enroll::authority::{CertificateAuthority, ISSUER_FILES};
+use enroll::authority::{CertificateAuthority, ISSUER_FILES, read_subject_alt_names};
 use enroll::certificate::{LIFETIME, MachineCertificate, first_certificate_in_pem};
 use enroll::install::https_certificate_path;
 use holdfast_tests::scene::{PATIENCE, Scene, Side};
@@ -66,7 +66,9 @@ pub(super) fn backdate_certificate(
 ) -> anyhow::Result<()> {
     let issuer = CertificateAuthority::open(hub_config.parent().context("the hub's folder")?, ISSUER_FILES)?;
     let own = MachineCertificate::read(certificate)?;
-    let aged = issuer.issue((&own.holder, &own.key), own.issued, &[], end - LIFETIME)?;
+    // A daemon may serve this one for some seconds, also after its renewal.
+    let names = read_subject_alt_names(&https_certificate_path(certificate))?;
+    let aged = issuer.issue((&own.holder, &own.key), own.issued, &names, end - LIFETIME)?;
     std::fs::write(https_certificate_path(certificate), aged.https)?;
     Ok(std::fs::write(certificate, aged.identity)?)
 }
