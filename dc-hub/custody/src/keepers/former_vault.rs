@@ -21,8 +21,9 @@ use super::{Keepers, NOT_COMMITTED, oldest};
 const FILE: &str = "own-vault.zst";
 /// Footage that has expired within this time before the vault is lost may come back, until it expires again.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
-/// A large vault is written down less often: after this many times as long as that takes.
-const PAUSE_FACTOR: u32 = 100;
+/// A large vault is written down less often. The time that this takes is no measure of its size, since one stall of a busy machine
+/// would leave a small vault unwritten for a minute.
+const PAUSE_PER_LEDGER: Duration = Duration::from_millis(1);
 const SAVE_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// What a vault had at one time.
@@ -135,16 +136,17 @@ async fn note_loss(keepers: &Keepers, former: &FormerVault) -> bool {
 pub(super) async fn keep_record(keepers: &Keepers, worker: &Worker) {
     let mut saved = None;
     while !keepers.keeping().has_store() {
-        let began = wire::clock::now();
         let own = keepers.clone();
         let before = saved.take();
-        match tokio::task::spawn_blocking(move || save(&own, before)).await {
-            Ok(Ok(contents)) => saved = Some(contents),
-            // A disk that takes nothing is a problem of its own.
-            Ok(Err(error)) => tracing::debug!(%error, "can't write down what the vault has"),
-            Err(_) => return, // the hub is stopping
-        }
-        worker.rest(SAVE_INTERVAL.max(wire::clock::since(began) * PAUSE_FACTOR).min(SAVE_INTERVAL_MAX)).await;
+        let saving = move || (save(&own, before), own.vault.archive().map_ledgers(|_, _| Some(())).len());
+        let Ok((outcome, ledgers)) = tokio::task::spawn_blocking(saving).await else {
+            return; // the hub is stopping
+        };
+        // A disk that takes nothing is a problem of its own.
+        saved =
+            outcome.inspect_err(|error| tracing::debug!(%error, "can't write down what the vault has")).ok();
+        let pause = PAUSE_PER_LEDGER * u32::try_from(ledgers).unwrap_or(u32::MAX);
+        worker.rest(pause.clamp(SAVE_INTERVAL, SAVE_INTERVAL_MAX)).await;
     }
     let _ = tokio::fs::remove_file(&keepers.vault_record).await; // there may be none
     std::future::pending().await
