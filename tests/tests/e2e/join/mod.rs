@@ -66,10 +66,11 @@ pub(super) fn backdate_certificate(
 ) -> anyhow::Result<()> {
     let issuer = CertificateAuthority::open(hub_config.parent().context("the hub's folder")?, ISSUER_FILES)?;
     let own = MachineCertificate::read(certificate)?;
-    // A daemon may serve this one for some seconds, also after its renewal.
-    let names = read_subject_alt_names(&https_certificate_path(certificate))?;
+    // A daemon may serve this one for some seconds, also after its renewal. One from `holdfast init` has none here yet.
+    let https = https_certificate_path(certificate);
+    let names = if https.exists() { read_subject_alt_names(&https)? } else { Vec::new() };
     let aged = issuer.issue((&own.holder, &own.key), own.issued, &names, end - LIFETIME)?;
-    std::fs::write(https_certificate_path(certificate), aged.https)?;
+    std::fs::write(https, aged.https)?;
     Ok(std::fs::write(certificate, aged.identity)?)
 }
 
