@@ -6,12 +6,12 @@ use std::process::ExitCode;
 use anyhow::Context;
 use archive::verify_command::run_verify;
 use arguments::hub::{Arguments, Command, RebuildArgs};
-use cluster::config;
+use cluster::config::{self, HubConfig};
+use cluster::threads::NodeThreads;
 use dc_hub::node::{run, setup};
 use service::signals::Signals;
 use service::{cli, startup};
 use tokio::signal::unix::SignalKind;
-use wire::transport::QuicThreads;
 
 /// More than a usual fragment, less than a pack.
 const LARGE_BUFFER_BYTES: i32 = 1 << 20;
@@ -79,8 +79,7 @@ async fn rebuild(arguments: &RebuildArgs) -> anyhow::Result<bool> {
     Ok(true)
 }
 
-#[tokio::main]
-async fn run(file: &Path) -> anyhow::Result<()> {
+fn run(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
     let config = cli::require_valid_config(
         file,
@@ -91,10 +90,14 @@ async fn run(file: &Path) -> anyhow::Result<()> {
     {
         anyhow::bail!("the disk of vault.dir {} is missing: {missing}", config.vault.dir.display());
     }
+    cluster::threads::run_node(config.hub.threads, async |threads| serve(config, file, threads).await)
+        .context("start the node's threads")?
+}
+
+async fn serve(config: HubConfig, file: &Path, threads: NodeThreads) -> anyhow::Result<()> {
     service::allocator::keep_returning_free_memory(std::time::Duration::from_secs(10));
     let stop = cli::stop_signal()?;
     let reloads = Signals::listen(&[SignalKind::hangup(), SignalKind::user_defined1()])?;
     let identity = dc_hub::node::startup::node_identity(&config).map_err(anyhow::Error::msg)?;
-    let threads = QuicThreads::start_for_hub(config.hub.threads).context("start QUIC's threads")?;
-    run::run(config, (reloads, file.to_owned()), &identity, &threads.handle(), stop).await
+    run::run(config, (reloads, file.to_owned()), &identity, &threads, stop).await
 }

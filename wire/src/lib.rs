@@ -68,3 +68,5 @@ pub use time_range::TimeRange;
 pub const PROTOCOL: u32 = 3;
 /// The highest number of paths between a site and the hub.
 pub const PATHS_MAX: usize = 4;
+/// The interval of a site's heartbeats while all nodes ask it to slow down. They count a recorder as running for 1.5 s after each.
+pub const SLOW_HEARTBEAT_INTERVAL: std::time::Duration = std::time::Duration::from_millis(1_250);

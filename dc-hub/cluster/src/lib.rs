@@ -10,6 +10,7 @@
 //! | `context` | what every part of a running node may use | the parts |
 //! | `facts` | what each node has last said about itself, with its age | what it means |
 //! | [`issuers`] | the nodes' issuing authorities: granting, finding and revoking them | who may join or renew |
+//! | [`threads`] | the node's sets of threads, and which come first | what runs on them |
 //! | [`load`] | whether this node keeps up, and the turns of footage | what a part of footage is |
 //! | [`time`] | the time that the nodes agree on | what is deleted by it |
 //! | [`positions`] | what sites and the store have seen of the control log | what follows from its loss |
@@ -31,6 +32,7 @@ pub mod protocol;
 pub mod relay;
 pub mod sharing;
 pub mod sites;
+pub mod threads;
 pub mod time;
 
 pub use context::NodeContext;

@@ -1,6 +1,7 @@
 //! Whether this node keeps up with its sites and their cameras, and the turns that footage has to take while it doesn't.
 //!
-//! A task on each set of threads measures how late it is woken. Heartbeats, handshakes and cameras' answers wait in the same queues.
+//! A task on each set of threads measures how late it is woken. The node is *late* if those that watch recorders are. A delay of the
+//! main threads only holds footage back.
 
 mod turns;
 
@@ -14,8 +15,10 @@ use service::workers::Workers;
 use tokio::runtime::Handle;
 use tokio_util::task::AbortOnDropHandle;
 use wire::UnixMicros;
+use wire::transport::Backlogs;
 
 use crate::boot;
+use crate::threads::NodeThreads;
 pub use turns::TurnQueue;
 use turns::Turns;
 
@@ -37,19 +40,25 @@ pub struct NodeLoad {
     turns: Arc<Turns>,
 }
 
-/// The sets of threads through which a heartbeat passes.
+/// The sets of threads that are measured.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Threads {
     Main,
+    Watch,
     Quic,
     Quorum,
+}
+
+impl Threads {
+    /// Those that a takeover waits for.
+    const WATCHING: [Self; 3] = [Self::Watch, Self::Quic, Self::Quorum];
 }
 
 /// Pure.
 #[derive(Default)]
 struct Lateness {
     /// When the task on each set of threads is next due.
-    due: [Option<BootInstant>; 3],
+    due: [Option<BootInstant>; 4],
     /// The longest delay since [`Self::take_lag`].
     lag_max: Duration,
     late: Option<Spell>,
@@ -82,12 +91,13 @@ impl Spell {
 }
 
 impl Lateness {
-    /// Returns a delay for the log, which gets one in [`OVERLOADED_AFTER`] at most.
-    fn handle_sample(&mut self, threads: Threads, now: BootInstant) -> Option<Duration> {
-        let due = self.due[threads as usize].replace(now + SAMPLE_INTERVAL);
-        let lag = due.map_or(Duration::ZERO, |due| now.since(due));
+    /// `backlog` is for how long work has waited for these threads outside of their queue. Returns a delay for the log, which gets one
+    /// in [`OVERLOADED_AFTER`] at most.
+    fn handle_sample(&mut self, threads: Threads, now: BootInstant, backlog: Duration) -> Option<Duration> {
+        let lag = self.stuck_for(threads, now).max(backlog);
+        self.due[threads as usize] = Some(now + SAMPLE_INTERVAL);
         self.lag_max = self.lag_max.max(lag);
-        if lag >= LATE_AFTER {
+        if lag >= LATE_AFTER && threads != Threads::Main {
             self.late = Some(Spell::including(self.late, now, lag));
             if self.logged_at.is_none_or(|at| now.since(at) >= OVERLOADED_AFTER) {
                 self.logged_at = Some(now);
@@ -103,15 +113,21 @@ impl Lateness {
 
     /// The longest delay since the last call, including that of threads which are still stuck.
     fn take_lag(&mut self, now: BootInstant) -> Duration {
-        std::mem::take(&mut self.lag_max).max(self.stuck_for(now))
+        let stuck = Threads::WATCHING.into_iter().chain([Threads::Main]).map(|one| self.stuck_for(one, now));
+        stuck.max().unwrap_or_default().max(std::mem::take(&mut self.lag_max))
     }
 
-    fn stuck_for(&self, now: BootInstant) -> Duration {
-        self.due.iter().flatten().map(|due| now.since(*due)).max().unwrap_or_default()
+    fn stuck_for(&self, threads: Threads, now: BootInstant) -> Duration {
+        self.due[threads as usize].map_or(Duration::ZERO, |due| now.since(due))
+    }
+
+    fn is_stuck(&self, threads: Threads, now: BootInstant) -> bool {
+        self.stuck_for(threads, now) >= LATE_AFTER
     }
 
     fn late_at(&self, now: BootInstant) -> Option<BootInstant> {
-        if self.stuck_for(now) >= LATE_AFTER { Some(now) } else { self.late.map(|spell| spell.last) }
+        let is_stuck = Threads::WATCHING.into_iter().any(|threads| self.is_stuck(threads, now));
+        if is_stuck { Some(now) } else { self.late.map(|spell| spell.last) }
     }
 
     fn overloaded_since(&self, now: BootInstant) -> Option<BootInstant> {
@@ -123,20 +139,23 @@ impl Lateness {
 struct Gauge {
     load: NodeLoad,
     threads: Threads,
+    /// The sockets that they read.
+    backlogs: Backlogs,
 }
 
 impl Gauge {
     async fn run(self) {
         loop {
             let now = boot();
-            let lag = self.load.lateness.lock().handle_sample(self.threads, now);
+            let backlog = self.backlogs.age(wire::clock::now());
+            let lag = self.load.lateness.lock().handle_sample(self.threads, now, backlog);
             if let Some(lag) = lag {
                 tracing::info!(
                     ?lag,
                     "this node is late, so it slows footage down and waits longer before it votes for a takeover"
                 );
             }
-            if self.threads == Threads::Main {
+            if self.threads == Threads::Watch {
                 self.load.pace_footage(now);
             }
             tokio::time::sleep(SAMPLE_INTERVAL).await;
@@ -151,15 +170,16 @@ impl Drop for Gauge {
 }
 
 impl NodeLoad {
-    /// Measures the present runtime, and that of QUIC.
-    pub fn start(quic: &Handle, workers: &Workers) -> Self {
+    /// Measures the node's threads, and the packets that wait for those of QUIC.
+    pub fn start(node: &NodeThreads, packets: Backlogs, workers: &Workers) -> Self {
         let load = Self::default();
         let measured = [
-            ("delay of the main threads", Threads::Main, Handle::current()),
-            ("delay of QUIC's threads", Threads::Quic, quic.clone()),
+            ("delay of the main threads", Threads::Main, node.main.clone(), Backlogs::default()),
+            ("delay of the watching threads", Threads::Watch, node.watch.clone(), Backlogs::default()),
+            ("delay of QUIC's threads", Threads::Quic, node.quic.threads().clone(), packets),
         ];
-        for (name, threads, runtime) in measured {
-            let gauge = Gauge { load: load.clone(), threads };
+        for (name, threads, runtime, backlogs) in measured {
+            let gauge = Gauge { load: load.clone(), threads, backlogs };
             workers.spawn_until_shutdown(name, |_| async move {
                 let _ = AbortOnDropHandle::new(runtime.spawn(gauge.run())).await; // a panic has been logged
             });
@@ -169,13 +189,17 @@ impl NodeLoad {
 
     /// Also measures the runtime of the deciding core, for as long as that exists. Standbys learn of heartbeats through it.
     pub fn measure_quorum(&self, runtime: &Handle) {
-        runtime.spawn(Gauge { load: self.clone(), threads: Threads::Quorum }.run());
+        runtime.spawn(
+            Gauge { load: self.clone(), threads: Threads::Quorum, backlogs: Backlogs::default() }.run(),
+        );
     }
 
     fn pace_footage(&self, now: BootInstant) {
         let lag = self.lateness.lock().take_lag(now);
-        if self.turns.handle_sample(now, lag) {
-            self.lateness.lock().handle_holding_back(now);
+        let parts_wait = self.turns.handle_sample(now, lag);
+        let mut lateness = self.lateness.lock();
+        if parts_wait || lateness.is_stuck(Threads::Main, now) {
+            lateness.handle_holding_back(now);
         }
     }
 
@@ -189,10 +213,9 @@ impl NodeLoad {
         self.lateness.lock().late_at(boot())
     }
 
-    /// When it was last late or held footage back. Both can delay the heartbeats that share a connection with footage.
-    pub fn behind_at(&self) -> Option<BootInstant> {
-        let lateness = self.lateness.lock();
-        lateness.late_at(boot()).max(lateness.holding_back.map(|spell| spell.last))
+    /// When it last held footage back. That can delay the heartbeats that share a connection with footage.
+    pub fn held_back_at(&self) -> Option<BootInstant> {
+        self.lateness.lock().holding_back.map(|spell| spell.last)
     }
 
     pub fn is_late(&self) -> bool {
@@ -201,12 +224,17 @@ impl NodeLoad {
 
     /// Whether it was behind so recently that this may be the beginning of an overload.
     pub fn may_be_overloaded(&self) -> bool {
-        self.behind_at().is_some_and(|at| boot().since(at) < OVERLOADED_AFTER)
+        self.late_at().max(self.held_back_at()).is_some_and(|at| boot().since(at) < OVERLOADED_AFTER)
     }
 
     /// Whether it has been behind for some seconds. Its probes then say little about cameras, since it is slow to connect to them.
     pub fn is_overloaded(&self) -> bool {
         self.lateness.lock().overloaded_since(boot()).is_some()
+    }
+
+    /// Whether it has been late for some seconds, so that heartbeats and probes alone are too much for it.
+    pub fn keeps_being_late(&self) -> bool {
+        self.lateness.lock().late.is_some_and(|spell| spell.overloaded_since(boot()).is_some())
     }
 
     /// Whether it has been holding footage back for some seconds.
@@ -238,8 +266,8 @@ mod tests {
         let (mut lateness, mut now) = (Lateness::default(), BootInstant(1_000_000));
         for lag in [&0].into_iter().chain(lags_ms) {
             now = now + SAMPLE_INTERVAL + Duration::from_millis(*lag);
-            for threads in [Threads::Main, Threads::Quic] {
-                lateness.handle_sample(threads, now);
+            for threads in [Threads::Watch, Threads::Quic] {
+                lateness.handle_sample(threads, now, Duration::ZERO);
             }
         }
         (lateness, now)
@@ -278,9 +306,27 @@ mod tests {
     fn a_delay_is_logged_at_once_and_then_every_five_seconds() {
         let (mut lateness, began) = after(&[150]);
         let second = Duration::from_secs(1);
-        let logged =
-            (1..=12).filter(|n| lateness.handle_sample(Threads::Main, began + second * *n).is_some());
+        let logged = (1..=12).filter(|n| {
+            lateness.handle_sample(Threads::Watch, began + second * *n, Duration::ZERO).is_some()
+        });
         assert_eq!(Vec::from_iter(logged), [1, 6, 11]);
+    }
+
+    #[test]
+    fn slow_main_threads_limit_footage_but_make_no_node_late() {
+        let (mut lateness, began) = (Lateness::default(), BootInstant(1_000_000));
+        let now = began + Duration::from_secs(1);
+        lateness.handle_sample(Threads::Main, began, Duration::ZERO);
+        assert_eq!(lateness.late_at(now), None);
+        lateness.handle_sample(Threads::Main, now, Duration::ZERO);
+        assert_eq!((lateness.late_at(now), lateness.take_lag(now)), (None, Duration::from_millis(900)));
+    }
+
+    #[test]
+    fn packets_that_wait_make_a_node_late_although_its_threads_are_on_time() {
+        let (mut lateness, now) = after(&[0]);
+        lateness.handle_sample(Threads::Quic, now, LATE_AFTER);
+        assert_eq!(lateness.late_at(now), Some(now));
     }
 
     #[test]

@@ -16,11 +16,11 @@ use crate::node::control_log_marker::VaultLogBinding;
 /// Time between two attempts to create the control log.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Opens this node's replica.
+/// Opens this node's replica. Its tasks, and those of the connections to other nodes, run on the present runtime.
 pub(crate) async fn open(
-    control: &ControlLogConfig,
-    peers: &HubPeers,
-    workers: &Workers,
+    control: ControlLogConfig,
+    peers: HubPeers,
+    workers: Workers,
 ) -> anyhow::Result<ControlLog> {
     let options = LogOptions { me: control.node, dir: control.dir.clone(), timing: RaftTimeouts::default() };
     let log = ControlLog::open(options, Arc::new(peers.clone())).await?;
@@ -29,7 +29,7 @@ pub(crate) async fn open(
         .iter()
         .map(|(id, member)| (*id, PeerAddress { name: member.name.clone(), address: member.address.clone() }))
         .collect();
-    peers.attach(&log, neighbours, workers);
+    peers.attach(&log, neighbours, &workers);
     Ok(log)
 }
 

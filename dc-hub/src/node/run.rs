@@ -16,6 +16,7 @@ use cluster::peers::HubPeers;
 use cluster::positions::SitePositions;
 use cluster::relay::Relay;
 use cluster::sites::SiteRegistry;
+use cluster::threads::{NodeThreads, run_on};
 use cluster::time::NodeClock;
 use control_log::ControlLog;
 use custody::cases::Cases;
@@ -53,7 +54,7 @@ use tokio_util::sync::CancellationToken;
 use vault::Vault;
 use wire::dial::CAMERA_PATH;
 use wire::signing::Signer;
-use wire::transport::{Identity, QuicHandle};
+use wire::transport::Identity;
 
 use crate::api::routes::{self, HubTails};
 use crate::ingest::downlink::{
@@ -85,17 +86,17 @@ pub fn run<'a>(
     config: HubConfig,
     reloads: (Signals, PathBuf),
     identity: &'a Identity,
-    quic: &'a QuicHandle,
+    threads: &'a NodeThreads,
     stop: CancellationToken,
 ) -> LocalBoxFuture<'a, anyhow::Result<()>> {
-    Box::pin(run_until(config, reloads, identity, quic, stop))
+    Box::pin(run_until(config, reloads, identity, threads, stop))
 }
 
 async fn run_until(
     config: HubConfig,
     reloads: (Signals, PathBuf),
     identity: &Identity,
-    quic: &QuicHandle,
+    threads: &NodeThreads,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     crate::node::startup::check_node_identity(&config, identity).map_err(anyhow::Error::msg)?;
@@ -117,15 +118,17 @@ async fn run_until(
     node.start_reloader(reloads);
     let (site_messages, heard) = heartbeats::queue(wire::limits::WAITING_HEARTBEATS.max);
     let modules = accepted.clone().map(|accepted| node.start_modules(accepted));
-    let downlink = node.downlink(site_messages, accepted.clone(), quic)?;
+    let (endpoint, mut tcp) = Downlink::bind(config, identity, threads)?;
+    let load = NodeLoad::start(threads, endpoint.backlogs.clone(), workers);
+    let downlink = node.downlink(site_messages, accepted.clone(), threads, load)?;
     let downlink = Downlink {
         intake: downlink.intake.with_modules(modules.clone()).with_clock(clock.clone()),
         ..downlink
     };
-    let (endpoint, mut tcp) = Downlink::bind(config, identity, quic)?;
-    let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.first().clone(), identity)?;
+    let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.nodes_lane().clone(), identity)?;
 
-    let log = founding::open(&config.control, &peers, workers).await?;
+    let opening = founding::open(config.control.clone(), peers.clone(), workers.clone());
+    let log = run_on(&threads.control, opening).await?;
     // Before entries arrive from anywhere, also from the object store.
     node.site_authority.signer().set_revocations(log.state().revocations());
     let relay = Relay::start(&log, config.control.node, &peers, workers);
@@ -180,7 +183,7 @@ async fn run_until(
         ..downlink
     };
     let forwarder =
-        FootageForwarder::start(context, keepers.clone(), node.live.clone(), endpoint.first().clone())?;
+        FootageForwarder::start(context, keepers.clone(), node.live.clone(), endpoint.nodes_lane().clone())?;
     if let Some(accepted) = &accepted {
         let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
         workers.keep_running("camera networks", networks, |networks, _| Box::pin(networks.follow()));
@@ -192,6 +195,7 @@ async fn run_until(
     let head_starts = standby::HeadStarts::open(&config.vault.dir);
     let standby = standby
         .map(|(accepted, modules)| {
+            let _within = threads.watch.enter();
             node.start_standbys(accepted, modules, head_starts.clone(), &downlink.load)
         })
         .transpose()?;
@@ -199,6 +203,7 @@ async fn run_until(
     let drills = DrillService::start(context, marked);
     let ports = QuorumPorts {
         load: downlink.load.clone(),
+        control: threads.control.clone(),
         peers: peers.clone(),
         peer_messages,
         heard,
@@ -207,8 +212,12 @@ async fn run_until(
         site_authority: node.site_authority.clone(),
         marks,
     };
-    let (quorum, mut quorum_ended) =
-        Quorum::start(context, ports, keepers.clone(), downlink.sites.clone(), node.gateways.clone())?;
+    let parts = (context.clone(), keepers.clone(), downlink.sites.clone(), node.gateways.clone());
+    let starting = async move {
+        let (context, keepers, sites, gateways) = parts;
+        Quorum::start(&context, ports, keepers, sites, gateways)
+    };
+    let (quorum, mut quorum_ended) = run_on(&threads.watch, starting).await?;
     let standbys = quorum.clone();
     drills.set_module_protection(Box::new(move |site| standbys.module_protection(site)));
     let watcher = quorum.clone();
@@ -230,7 +239,7 @@ async fn run_until(
     let registrar = Arc::new(
         registrar.knowing_footage(Box::new(move |site| surveyed.sites().with_footage.contains(site))),
     );
-    joining::start(context, &registrar, quic);
+    joining::start(context, &registrar, &threads.quic);
     workers.keep_running(
         "sessions at other nodes",
         (peers.clone(), downlink.sites.clone()),
@@ -360,7 +369,8 @@ impl Node {
         &self,
         site_messages: InboundMessageSender,
         accepted: Option<Arc<StandbyConfigStore>>,
-        quic: &QuicHandle,
+        threads: &NodeThreads,
+        load: NodeLoad,
     ) -> anyhow::Result<Downlink> {
         let (config, archive) = (self.config.now(), self.vault.archive());
         let policies = SitePolicies::open(archive.clone(), config.vault.dir.join(POLICIES));
@@ -369,7 +379,6 @@ impl Node {
         let fetch_requests =
             FetchRequests::open(archive.read_only(), tails, policies.clone(), config.vault.dir.clone());
         let sites = Arc::<SiteRegistry>::default();
-        let load = NodeLoad::start(quic.threads(), &self.workers);
         Ok(Downlink {
             vault: self.vault.clone(),
             live: self.live.clone(),
@@ -394,7 +403,7 @@ impl Node {
             key_release: None,
             storage: None,
             updates: None,
-            quic: quic.clone(),
+            threads: threads.clone(),
             load,
             workers: self.workers.clone(),
         })

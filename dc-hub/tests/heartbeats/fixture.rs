@@ -184,7 +184,7 @@ impl Hub {
             storage: None,
             updates: None,
             fetch_requests: Arc::new(asked),
-            quic,
+            threads: cluster::threads::NodeThreads::current(),
             workers: Workers::default(),
         };
         let stop = CancellationToken::new();

@@ -264,12 +264,22 @@ impl HeartbeatSender {
         heartbeats.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             heartbeats.tick().await;
+            if self.may_slow_down() {
+                tokio::time::sleep(wire::SLOW_HEARTBEAT_INTERVAL - HEARTBEAT_INTERVAL).await;
+                heartbeats.reset();
+            }
             service::failpoint::reached("heartbeat/due");
             if let Some(clock) = &self.parts.clock {
                 clock.update();
             }
             self.update_beat();
         }
+    }
+
+    /// Whether all voters that hear this site have asked for fewer heartbeats.
+    fn may_slow_down(&self) -> bool {
+        let voters = self.heard();
+        !voters.is_empty() && voters.iter().all(|voter| voter.heartbeat_paths.lock().wants_fewer)
     }
 
     fn update_beat(&self) {

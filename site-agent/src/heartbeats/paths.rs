@@ -8,11 +8,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use wire::SLOW_HEARTBEAT_INTERVAL;
 use wire::dial::PathIndex;
 
-/// If heartbeats aren't acknowledged for this long (two of them), the backup connections are used as well.
-/// The voter then receives a heartbeat well before its shortest timeout (2 s, `docs/design/quorum.md`).
-const PATIENCE: Duration = Duration::from_secs(1);
+use crate::config::defaults::HEARTBEAT_INTERVAL;
+
+/// If the next acknowledgement is this late, the backup connections are used as well. The voter then receives a heartbeat well before
+/// its shortest timeout (2 s, `docs/design/quorum.md`).
+const ACK_OVERDUE: Duration = Duration::from_millis(500);
 /// How often a backup connection carries a heartbeat: the same interval as QUIC's keep-alive. It keeps NAT mappings alive and shows
 /// that the connection works.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(4);
@@ -70,6 +73,8 @@ pub(super) struct HeartbeatPaths {
     tickets: u64,
     /// The highest acknowledged number, over any connection.
     acked: u64,
+    /// The voter's last acknowledgement asked for fewer heartbeats.
+    pub(super) wants_fewer: bool,
 }
 
 impl HeartbeatPaths {
@@ -98,7 +103,7 @@ impl HeartbeatPaths {
         now: Instant,
     ) {
         self.acked = self.acked.max(number);
-        let break_after = 2 * PATIENCE;
+        let break_after = 2 * self.patience();
         if let Some(open) =
             self.open.get_mut(&heartbeat_path).filter(|open| open.connection_id == connection_id)
         {
@@ -133,7 +138,7 @@ impl HeartbeatPaths {
     /// When [`Self::should_send`] must be checked again although there is no newer heartbeat.
     pub(super) fn next_check(&self, heartbeat_path: HeartbeatPath, now: Instant) -> Option<Instant> {
         let last = self.before(heartbeat_path).map(|open| open.acked).max()?;
-        Some(last + PATIENCE).filter(|at| *at > now)
+        Some(last + self.patience()).filter(|at| *at > now)
     }
 
     /// Whether to close the connection because nothing is acknowledged.
@@ -145,7 +150,8 @@ impl HeartbeatPaths {
 
     /// The preferred connection over which the voter currently receives heartbeats, including backups that are only tested.
     pub(super) fn best_working_path(&self, now: Instant) -> Option<HeartbeatPath> {
-        let kept = |open: &ConnectionState| now.saturating_duration_since(open.acked) < KEEP_ALIVE + PATIENCE;
+        let kept =
+            |open: &ConnectionState| now.saturating_duration_since(open.acked) < KEEP_ALIVE + self.patience();
         let first = |is: &dyn Fn(&ConnectionState) -> bool| {
             self.open.iter().find(|(_, open)| is(open)).map(|(heartbeat_path, _)| *heartbeat_path)
         };
@@ -175,7 +181,12 @@ impl HeartbeatPaths {
 
     /// Whether an acknowledgement is so recent that no loss is suspected.
     fn is_fresh(&self, open: &ConnectionState, now: Instant) -> bool {
-        now.saturating_duration_since(open.acked) < PATIENCE
+        now.saturating_duration_since(open.acked) < self.patience()
+    }
+
+    /// The longest time between two acknowledgements of a connection that works.
+    fn patience(&self) -> Duration {
+        ACK_OVERDUE + if self.wants_fewer { SLOW_HEARTBEAT_INTERVAL } else { HEARTBEAT_INTERVAL }
     }
 
     /// Connections that are preferred to this one.
@@ -228,6 +239,14 @@ mod tests {
         heartbeat_paths.acked(QUIC, quic, 9, began + ms(5000));
         heartbeat_paths.note_sent(TCP, began + ms(4500));
         assert!(!heartbeat_paths.should_send(TCP, began + ms(5001)));
+    }
+
+    #[test]
+    fn the_rarer_heartbeats_that_a_voter_has_asked_for_are_no_reason_to_use_tcp() {
+        let began = wire::clock::now();
+        let (mut heartbeat_paths, _, _) = standing(began);
+        heartbeat_paths.wants_fewer = true;
+        assert_eq!([1749, 1750].map(|at| heartbeat_paths.should_send(TCP, began + ms(at))), [false, true]);
     }
 
     #[test]

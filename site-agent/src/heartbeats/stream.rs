@@ -170,7 +170,7 @@ fn handle_message(
     match kind {
         Kind::BeatAck(ack) => {
             heartbeats.gateway.lock().handle_ack(wire::clock::now(), ack.has_gateway);
-            open_path.acked(ack.number);
+            open_path.acked(&ack);
             heartbeats.position.note(ack.position, false);
             if ack.holds_back {
                 heartbeats.configured().facts.uplink().note_held_back();

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, watch};
 use wire::dial::PathIndex;
+use wire::proto;
 use wire::transport::Carrier;
 
 use super::paths::{ConnectionId, HeartbeatPath, HeartbeatPaths, SwitchReason};
@@ -95,13 +96,11 @@ impl OpenPath {
         self.voter.heartbeat_paths.lock().note_sent(self.heartbeat_path, wire::clock::now());
     }
 
-    pub(super) fn acked(&self, number: u64) {
-        self.voter.heartbeat_paths.lock().acked(
-            self.heartbeat_path,
-            self.connection_id,
-            number,
-            wire::clock::now(),
-        );
+    pub(super) fn acked(&self, ack: &proto::BeatAck) {
+        let mut paths = self.voter.heartbeat_paths.lock();
+        paths.wants_fewer = ack.slow_down;
+        paths.acked(self.heartbeat_path, self.connection_id, ack.number, wire::clock::now());
+        drop(paths);
         self.voter.acked.notify_waiters();
     }
 

@@ -1,12 +1,13 @@
 //! The limits that a site reaches by running long enough. Each is named in the hub's status, and none locks the site out.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::ensure;
 use holdfast_tests::account::stop_and_verify;
 use holdfast_tests::cluster::{Cluster, Layout, play_in};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play, site};
-use testbed::rig::{CameraPlan, Settings, eventually, wait_until};
+use testbed::rig::{CameraPlan, Daemon, Settings, eventually, wait_until};
 use wire::clock::wall;
 
 use super::signatures::Period;
@@ -75,9 +76,49 @@ fn a_site_that_a_node_has_no_time_to_watch_is_called_unprotected_and_the_others_
         let plan = cluster.hubs[0].get("/plan?lose=0")?;
         ensure!(plan["ok"] == false && plan["cases"].to_string().contains("standby.sites_max"), "{plan:#}");
 
+        await_rare_heartbeats(&cluster.hubs[0], &cluster.sites[unwatched].name)?;
+
         cluster.await_home(1 - unwatched)?;
         cluster.sites[1 - unwatched].kill()?;
         cluster.await_standby((0, 1 - unwatched)).map(drop)
+    });
+}
+
+/// Waits until four heartbeats in a row have come at the interval of an unwatched site.
+fn await_rare_heartbeats(hub: &Daemon, site: &str) -> anyhow::Result<()> {
+    let mut heard = Vec::new();
+    wait_until("the site sends fewer heartbeats", PATIENCE, || {
+        heard.extend(hub.get("/status")?["sites"][site]["last_beat_us"].as_i64());
+        heard.dedup();
+        let is_rare = |pair: &[i64]| (1_100_000..1_400_000).contains(&(pair[1] - pair[0]));
+        Ok(heard.last_chunk::<4>().is_some_and(|last| last.windows(2).all(is_rare)))
+    })
+    .map(drop)
+}
+
+#[test]
+fn the_threads_that_watch_recorders_come_before_all_others_of_a_node() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        scene.rig.hubs[0].start()?;
+        let mut nice_values = BTreeMap::<String, BTreeSet<i32>>::new();
+        for thread in std::fs::read_dir(format!("/proc/{}/task", scene.rig.hubs[0].process_id()?))? {
+            // A thread may have ended meanwhile.
+            let Ok(stat) = std::fs::read_to_string(thread?.path().join("stat")) else { continue };
+            let (name, fields) = stat.split_once('(').unwrap().1.rsplit_once(") ").unwrap();
+            nice_values
+                .entry(name.to_owned())
+                .or_default()
+                .insert(fields.split(' ').nth(16).unwrap().parse()?);
+        }
+        let mut before = None;
+        for names in [&["control"][..], &["quic", "watch", "quorum"]] {
+            let values =
+                BTreeSet::from_iter(names.iter().flat_map(|name| nice_values.remove(*name).unwrap()));
+            ensure!(values.len() == 1 && values.first().copied() > before, "{names:?}: {values:?}");
+            before = values.first().copied();
+        }
+        ensure!(nice_values.values().flatten().min().copied() > before, "{before:?} beside {nice_values:?}");
+        Ok(())
     });
 }
 

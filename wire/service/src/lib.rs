@@ -12,6 +12,7 @@
 //! | [`certificates`] | warnings before certificates expire |
 //! | [`metrics`] | metrics for Prometheus |
 //! | [`disk_calls`] | calls to a disk that may hang |
+//! | [`priority`] | which threads get the processor first |
 //! | [`secret_memory`] | keeps keys out of swap space and core dumps |
 //! | [`recent_log`] | the last lines of the log, for a support desk |
 //! | [`reload`] | reloads the configuration file at a signal |
@@ -31,6 +32,7 @@ pub mod exit;
 pub mod failpoint;
 mod log_lines;
 pub mod metrics;
+pub mod priority;
 pub mod recent_log;
 pub mod reload;
 pub mod secret_memory;

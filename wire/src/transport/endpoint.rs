@@ -14,6 +14,7 @@ use quinn::{
 };
 use socket2::{Domain, SockRef, Socket, Type};
 
+use super::backlog::Backlogs;
 use super::egress::Egress;
 use super::error::EndpointError;
 use super::hub_socket::HubSocket;
@@ -64,20 +65,27 @@ pub enum ConnectError {
 const PORT_TRIES: usize = 32;
 
 /// Listens over UDP and TCP. The endpoints also get the packets of the listener's tunnels. `[::]` also listens on IPv4.
+/// The nodes' lane runs on `of_nodes`, unless the kernel allows only one lane.
 pub fn bind_hub(
     listen: SocketAddr,
     identity: &Identity,
     settings: &TransportSettings,
     quic: &QuicHandle,
+    of_nodes: &QuicHandle,
 ) -> Result<(HubEndpoints, HubTcpListener), EndpointError> {
     let (udp, mut tcp) = on_one_port(listen, settings, |address| HubTcpListener::bind(address, identity))?;
-    let sockets = lane_sockets(udp, settings).into_iter().map(|socket| wrapped(socket, quic));
+    let threads = |number: u8| if number == settings.lanes { of_nodes } else { quic };
+    let sockets = lane_sockets(udp, settings).into_iter().zip(0..);
+    let sockets = sockets.map(|(socket, number)| wrapped(socket, threads(number)));
     let (sockets, tunnels) = HubSocket::of_lanes(sockets.collect::<Result<_, _>>()?, quic);
     tcp.tunnels = Some(tunnels);
     let of = u8::try_from(sockets.len()).unwrap_or(u8::MAX);
-    let lane =
-        |(number, socket)| hub_endpoint(Arc::new(socket), Lane { number, of }, identity, settings, quic);
-    Ok((HubEndpoints((0..of).zip(sockets).map(lane).collect::<Result<_, _>>()?), tcp))
+    let backlogs = Backlogs(sockets.iter().map(|socket| socket.backlog.clone()).collect());
+    let lane = |(number, socket)| {
+        hub_endpoint(Arc::new(socket), Lane { number, of }, identity, settings, threads(number))
+    };
+    let lanes = (0..of).zip(sockets).map(lane).collect::<Result<_, _>>()?;
+    Ok((HubEndpoints { lanes, backlogs }, tcp))
 }
 
 /// `first` and further sockets on its port, or `first` alone if the kernel can't share it. It is shared only after it was bound,
@@ -91,8 +99,8 @@ pub(super) fn lane_sockets(first: UdpSocket, settings: &TransportSettings) -> Ve
             socket.set_reuse_port(true)?;
             socket.bind(&address.into()).map(|()| socket.into())
         };
-        let others = (1..settings.lanes).map(open).collect::<io::Result<Vec<UdpSocket>>>()?;
-        lanes::steer(&shared, settings.lanes).map(|()| others)
+        let others = (0..settings.lanes).map(open).collect::<io::Result<Vec<UdpSocket>>>()?;
+        lanes::steer(&shared, settings.lanes + 1).map(|()| others)
     };
     let others = others().unwrap_or_else(|error| {
         tracing::warn!(%error, "the kernel can't share the UDP port between sockets, so one thread reads it");

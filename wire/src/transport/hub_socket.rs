@@ -8,7 +8,7 @@ use std::num::NonZeroU32;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use parking_lot::Mutex;
 use quinn::udp::{RecvMeta, Transmit};
@@ -16,6 +16,7 @@ use quinn::{AsyncUdpSocket, UdpPoller};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
+use super::backlog::Backlog;
 use super::carrier::{tunnel_address, tunnel_number};
 use super::lanes::lane_of;
 use super::names::CertificateSubject;
@@ -92,6 +93,7 @@ impl Tunnels {
 #[derive(Debug)]
 pub(super) struct HubSocket {
     udp: Arc<dyn AsyncUdpSocket>,
+    pub(super) backlog: Backlog,
     lane: usize,
     tunnels: Arc<Tunnels>,
     inbox: Inbox,
@@ -108,12 +110,37 @@ impl HubSocket {
         let tunnels = Arc::new(Tunnels { open: Mutex::default(), inboxes: senders, quic: quic.clone() });
         let socket = |(lane, (udp, inbox))| Self {
             udp,
+            backlog: Backlog::default(),
             lane,
             tunnels: tunnels.clone(),
             inbox,
             tunnels_first: AtomicBool::new(false),
         };
         (udp.into_iter().zip(inboxes).enumerate().map(socket).collect(), tunnels)
+    }
+
+    /// Reads from the UDP socket, and skips a backlog that is too old.
+    fn poll_udp(
+        &self,
+        cx: &mut Context<'_>,
+        buffers: &mut [IoSliceMut<'_>],
+        metas: &mut [RecvMeta],
+    ) -> Poll<io::Result<usize>> {
+        loop {
+            let received = self.udp.poll_recv(cx, buffers, metas)?;
+            let is_empty = match received {
+                Poll::Ready(count) => count < metas.len(),
+                // Tokio also says that to a task whose turn is over.
+                Poll::Pending => tokio::task::coop::has_budget_remaining(),
+            };
+            let is_too_old = self.backlog.handle_read(crate::clock::now(), is_empty);
+            let count = ready!(received);
+            if !is_too_old {
+                let packets = buffers.iter().zip(&mut *metas).take(count);
+                packets.for_each(|(buffer, meta)| self.pass_on_strays(buffer, meta));
+                return Poll::Ready(Ok(count));
+            }
+        }
     }
 
     /// The kernel steers packets that it has joined by the first of them, and two nodes have several connections between the same
@@ -156,11 +183,7 @@ impl AsyncUdpSocket for HubSocket {
         for from_tunnels in [tunnels_first, !tunnels_first] {
             let received = match from_tunnels {
                 true => self.inbox.poll_recv(cx, buffers, metas).map(Ok),
-                false => self.udp.poll_recv(cx, buffers, metas).map_ok(|count| {
-                    let received = buffers.iter().zip(&mut *metas).take(count);
-                    received.for_each(|(buffer, meta)| self.pass_on_strays(buffer, meta));
-                    count
-                }),
+                false => self.poll_udp(cx, buffers, metas),
             };
             if received.is_ready() {
                 return received;
@@ -196,7 +219,7 @@ mod tests {
         let udp = || {
             quinn::Runtime::wrap_udp_socket(&quic, std::net::UdpSocket::bind("127.0.0.1:0").unwrap()).unwrap()
         };
-        let (lanes, _tunnels) = HubSocket::of_lanes(vec![udp(), udp()], &quic);
+        let (lanes, _tunnels) = HubSocket::of_lanes(vec![udp(), udp(), udp()], &quic);
         let joined = [0x40, 2, 7, 0x40, 3, 8, 0x40, 4];
         let mut meta = RecvMeta { len: 8, stride: 3, ..RecvMeta::default() };
         lanes[0].pass_on_strays(&joined[..3], &mut RecvMeta { len: 3, ..meta });

@@ -4,7 +4,8 @@
 //! reads who they belong to, `issuers` knows which issuers are revoked,
 //! [`tls`] configures rustls, `incoming` handles incoming handshakes at the hub,
 //! [`settings`] has all parameters with their reasons, [`endpoint`] opens sockets and connections,
-//! [`egress`] selects network interfaces, `meter` counts their bytes, [`runtime`] has the threads for QUIC, `lanes` lets several read a hub's port, [`tcp`] is TLS over TCP for
+//! [`egress`] selects network interfaces, `meter` counts their bytes, [`runtime`] has the threads for QUIC, `lanes` lets several read a hub's port,
+//! `backlog` notices that they fall behind, [`tcp`] is TLS over TCP for
 //! networks that block UDP, `stateless_reset` lets a restarted hub end its old connections, `silence` detects when a
 //! path works again, and [`refusal`] explains failed handshakes.
 //!
@@ -20,6 +21,7 @@
 //!
 //! This module never dials a lost connection again: callers decide when.
 
+mod backlog;
 mod buffers;
 mod carrier;
 mod certificate_time;
@@ -56,6 +58,7 @@ pub use crate::transport::crypto::{
     ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TlsError,
 };
 pub use crate::transport::error::EndpointError;
+pub use backlog::Backlogs;
 pub use carrier::{Carrier, peer_address};
 pub use destination::Destination;
 pub use egress::Egress;
@@ -67,7 +70,7 @@ pub use endpoint::{
 pub use fallback::{HubConnection, HubDialer};
 pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use issuers::{CertificateChain, ISSUERS_MAX, RevokedIssuers, issuer_id};
-pub use lanes::HubEndpoints;
+pub use lanes::{HubEndpoints, is_on_nodes_lane};
 pub use meter::ByteMeter;
 pub use names::{
     CERTIFICATE_BACKDATE, CertificateSubjectError, GatewayCertificate, GatewayId, HUB_NAME, SiteCertificate,

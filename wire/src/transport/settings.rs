@@ -104,7 +104,7 @@ pub struct TransportSettings {
     /// its idle timeout has already ended the connection. A reset is shorter than the packet it answers,
     /// which must contain a valid connection id, so it is no use for an attack.
     pub reset_interval: Duration,
-    /// The sockets that share a hub node's port; see `lanes`. Each is read by one thread at a time.
+    /// The sockets for sites on a hub node's port, which has one more for nodes; see `lanes`. Each is read by one thread at a time.
     pub lanes: u8,
 }
 

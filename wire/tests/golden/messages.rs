@@ -479,6 +479,10 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
             "beat_ack_holds_back",
             hub_message::Kind::BeatAck(proto::BeatAck { number: 9, holds_back: true, ..Default::default() }),
         ),
+        (
+            "beat_ack_slow_down",
+            hub_message::Kind::BeatAck(proto::BeatAck { number: 9, slow_down: true, ..Default::default() }),
+        ),
         ("beat_ack_clock", hub_message::Kind::BeatAck(dated_ack)),
         ("standing", hub_message::Kind::Standing(standing)),
         ("standing_drilled", hub_message::Kind::Standing(drilled)),

@@ -21,6 +21,8 @@ const RETRY: Backoff = Backoff::new(Duration::from_millis(100), RETRY_DELAY_MAX)
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Messages are sent before requests.
 const CASTS_PRIORITY: i32 = 10;
+/// Messages gather for this long after some were sent. There are two a second about each site, and a packet costs more than its content.
+const GATHERING: Duration = Duration::from_millis(40);
 
 pub(super) struct Link {
     address: PeerAddress,
@@ -154,8 +156,12 @@ impl Dialler {
         let mut stream = connection.open_uni().await?;
         stream.set_priority(CASTS_PRIORITY)?;
         loop {
-            let cast = self.outbox.next().await;
-            framing::write(&mut stream, &cast).await?;
+            let mut waiting = Some(self.outbox.next().await);
+            while let Some(cast) = waiting {
+                framing::write(&mut stream, &cast).await?;
+                waiting = self.outbox.take(wire::clock::now());
+            }
+            tokio::time::sleep(GATHERING).await;
         }
     }
 }

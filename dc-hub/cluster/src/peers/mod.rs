@@ -1,5 +1,5 @@
 //! Connections between hub nodes: one to each other node for outgoing requests and messages, and one from
-//! each for incoming ones. They use the same socket as sites, with their own protocol.
+//! each for incoming ones. They use the same port as sites, with their own lane and protocol.
 //!
 //! | module | holds |
 //! |---|---|

@@ -13,7 +13,10 @@ use crate::time::BootInstant;
 pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 const SUSPICIOUS_SILENCE: Duration = Duration::from_millis(750);
 /// The longest silence that a host blames on its own lateness. A recorder that has only its TLS connection left is heard sooner.
-const LATE_SILENCE_MAX: Duration = Duration::from_secs(5);
+const LATE_SILENCE_MAX: Duration = Duration::from_secs(3);
+/// The suspicious silence at a host that has asked for fewer heartbeats, or holds footage back. Those that are stuck behind footage go
+/// over TLS after a second.
+const SLOWED_SILENCE: Duration = Duration::from_secs(2);
 /// For this long after a host was late, recorders may still be making up for the connections that they have lost.
 const LATENESS_LINGERS: Duration = Duration::from_secs(12);
 /// A head start begins within this time after a silence has become suspicious. A longer silence is either decided already, or a
@@ -71,6 +74,8 @@ pub(super) struct HeadStart {
     excused: VecDeque<BootInstant>,
     /// When the host was last behind with its work.
     late_at: Option<BootInstant>,
+    /// When it last slowed heartbeats down.
+    slowed_at: Option<BootInstant>,
     heard_at: Option<BootInstant>,
     /// When a heartbeat last ended a suspicious silence.
     returned_at: Option<BootInstant>,
@@ -95,6 +100,10 @@ impl HeadStart {
             *until = (late_at + LENGTH_MAX).min(*since + LATE_LENGTH_MAX).max(*until);
         }
         self.handle_undecided(late_at);
+    }
+
+    pub(super) fn expect_slow_heartbeats(&mut self, at: BootInstant) {
+        self.slowed_at = Some(at);
     }
 
     /// The quorum couldn't have decided yet at this time. Frames that a dead recorder lacks are kept for as long as that goes on.
@@ -180,7 +189,8 @@ impl HeadStart {
     /// When the silence after the heartbeat at `heard` becomes suspicious. A late host first has to catch up, and it gives a
     /// recorder that has only just returned the time to connect for good.
     fn suspicious_at(&self, heard: BootInstant) -> BootInstant {
-        let usual = heard + SUSPICIOUS_SILENCE;
+        let is_slowed = self.slowed_at.is_some_and(|at| heard.since(at) < LATENESS_LINGERS);
+        let usual = heard + if is_slowed { SLOWED_SILENCE } else { SUSPICIOUS_SILENCE };
         let latest = heard + LATE_SILENCE_MAX;
         let has_just_returned = self.returned_at.is_some_and(|at| heard.since(at) < LATENESS_LINGERS);
         match self.lateness_around(heard) {

@@ -1,4 +1,5 @@
-//! Serves one connection, from its handshake to its end.
+//! Serves one connection, from its handshake to its end. It begins on the watching threads, and moves to the main ones unless a
+//! takeover may wait for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +10,8 @@ use cluster::issuers::Issuers;
 use cluster::peers::HubPeers;
 use cluster::protocol::footage_refusal;
 use cluster::relay::Relay;
+use cluster::sites::ConnectionTicket;
+use cluster::threads::run_on;
 use enroll::certificate::MachineCertificate;
 use fleet::encryption::Recorder;
 use takeover::heartbeats::{self, HeartbeatDecoder};
@@ -53,13 +56,14 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
         }
     };
     let issuers = others.as_ref().map(|others| others.registrar.issuers().clone());
+    let main = downlink.threads.main.clone();
     let _guard = issuers.clone().map(|issuers| {
         let connection = connection.clone();
-        AbortOnDropHandle::new(tokio::spawn(async move { issuers.guard(connection).await }))
+        AbortOnDropHandle::new(main.spawn(async move { issuers.guard(connection).await }))
     });
     // First, since the certificate of such a connection may have expired.
     if is_renewal_connection(&connection) {
-        if let Err(error) = renew(&downlink, others, &connection).await {
+        if let Err(error) = run_on(&main, renew(downlink, others, connection)).await {
             tracing::debug!(%from, %error, "a connection for renewal has failed");
         }
         return;
@@ -68,13 +72,18 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
         return gateway::serve(downlink, issuers.as_deref(), connection).await;
     }
     if is_forwarder_connection(&connection) {
-        return forwarding_hosts::serve(downlink, connection).await;
+        return run_on(&main, forwarding_hosts::serve(downlink, connection)).await;
     }
     // The handshake only accepts this certificate for the protocol between hub nodes.
     if let (Some(others), Ok(node)) = (others, peer_node(&connection)) {
         return match is_relay_connection(&connection) {
-            true => others.relay.serve(&others.peers, &node, connection).await,
-            false => others.peers.serve(&node, connection).await,
+            true => {
+                run_on(&main, async move { others.relay.serve(&others.peers, &node, connection).await }).await
+            }
+            false => {
+                let serving = async move { others.peers.serve(&node, connection).await };
+                run_on(&downlink.threads.control, serving).await
+            }
         };
     }
     let shown = match peer_site(&connection) {
@@ -89,10 +98,21 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
         return connection.close(1u32.into(), b"too many connections with one certificate");
     };
     let (sites, site) = (downlink.sites.clone(), shown.site.clone());
-    let mut ticket = None;
-    let ended =
-        session(downlink, issuers.as_deref(), Arc::new(Recorder::new(shown, from)), &connection, &mut ticket)
-            .await;
+    let (ended, ticket) = match take_hello(&downlink, issuers.as_deref(), &shown, &connection).await {
+        Err(error) => (Err(error), None),
+        Ok(greeting) if greeting.2.purpose() == proto::Purpose::Beats => {
+            (serve_heartbeat_connection(downlink, shown, &connection, greeting).await, None)
+        }
+        Ok(greeting) => {
+            let recorder = Arc::new(Recorder::new(shown, from));
+            let connection = connection.clone();
+            let serving = async move {
+                let mut ticket = None;
+                (session(downlink, recorder, &connection, greeting, &mut ticket).await, ticket)
+            };
+            run_on(&main, serving).await
+        }
+    };
     let why = match (&ended, connection.close_reason()) {
         (_, Some(reason)) if !matches!(reason, quinn::ConnectionError::LocallyClosed) => explain(&reason),
         (Ok(()), _) => "the site closed the connection".to_owned(),
@@ -106,43 +126,47 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
 }
 
 async fn renew(
-    downlink: &Downlink,
+    downlink: Downlink,
     others: Option<ProtocolHandlers>,
-    connection: &quinn::Connection,
+    connection: quinn::Connection,
 ) -> anyhow::Result<()> {
     let registrar = others.context("this node can't renew certificates")?.registrar;
-    let shown = MachineCertificate::parse(peer_certificates(connection)?.first().context("no certificate")?)?;
+    let shown =
+        MachineCertificate::parse(peer_certificates(&connection)?.first().context("no certificate")?)?;
     let machine = format!("renewal of {:?}", shown.holder);
     let _slot = downlink.connection_limits.connect(&machine, shown.issued).context("too many connections")?;
-    registrar.serve_renewal(&shown, connection).await
+    registrar.serve_renewal(&shown, &connection).await
 }
 
-async fn session(
-    downlink: Downlink,
+/// A site's first stream, and the message with which it has begun.
+type Greeting = (quinn::SendStream, frame::Reader<quinn::RecvStream>, proto::Hello);
+
+async fn take_hello(
+    downlink: &Downlink,
     issuers: Option<&Issuers>,
-    recorder: Arc<Recorder>,
+    shown: &SiteCertificate,
     connection: &quinn::Connection,
-    ticket: &mut Option<cluster::sites::ConnectionTicket>,
-) -> anyhow::Result<()> {
-    let shown = recorder.certificate.clone();
+) -> anyhow::Result<Greeting> {
     if let Some(clock) = &downlink.intake.clock {
         clock.settled().await;
     }
     let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(connection)).await;
-    let (mut send, reader, hello) = greeted.context("no hello message received")??;
+    let (send, reader, hello) = greeted.context("no hello message received")??;
     if let Some(issuers) = issuers {
         issuers.set_enforcing(&CertificateSubject::Site(shown.site.clone()), hello.checks_issuers);
     }
+    Ok((send, reader, hello))
+}
+
+async fn session(
+    downlink: Downlink,
+    recorder: Arc<Recorder>,
+    connection: &quinn::Connection,
+    (mut send, reader, hello): Greeting,
+    ticket: &mut Option<ConnectionTicket>,
+) -> anyhow::Result<()> {
+    let shown = recorder.certificate.clone();
     let is_too_old = api::status::is_too_old(&hello.software);
-    if hello.purpose() == proto::Purpose::Beats {
-        let is_accepted = downlink.intake.refusal(&shown, &hello).is_none();
-        let _link = is_accepted.then(|| downlink.provisioning.link(&shown.site, connection, is_too_old));
-        let _modules = (is_accepted && hello.has_modules).then(|| {
-            let serving = downlink.intake.clone().serve_modules(shown.site.clone(), connection.clone());
-            AbortOnDropHandle::new(tokio::spawn(serving))
-        });
-        return serve_heartbeat_connection(downlink, shown, send, reader, hello).await;
-    }
     if let Some(refusal) = refusal(&downlink, &shown, &hello) {
         return refuse(&mut send, refusal).await;
     }
@@ -201,12 +225,18 @@ async fn session(
 async fn serve_heartbeat_connection(
     downlink: Downlink,
     shown: SiteCertificate,
-    mut send: quinn::SendStream,
-    mut reader: frame::Reader<quinn::RecvStream>,
-    hello: proto::Hello,
+    connection: &quinn::Connection,
+    (mut send, mut reader, hello): Greeting,
 ) -> anyhow::Result<()> {
+    let is_too_old = api::status::is_too_old(&hello.software);
+    let is_accepted = downlink.intake.refusal(&shown, &hello).is_none();
+    let _link = is_accepted.then(|| downlink.provisioning.link(&shown.site, connection, is_too_old));
+    let _modules = (is_accepted && hello.has_modules).then(|| {
+        let serving = downlink.intake.clone().serve_modules(shown.site.clone(), connection.clone());
+        AbortOnDropHandle::new(downlink.threads.main.spawn(serving))
+    });
     send.set_priority(BEATS_PRIORITY).context("set priority")?;
-    let quic = downlink.quic.clone();
+    let quic = downlink.threads.quic.clone();
     let hear = async move {
         downlink
             .intake
@@ -240,7 +270,7 @@ async fn serve_streams(
     last_sent: proto::Standing,
 ) -> anyhow::Result<()> {
     let stream = peer.connection.accept_bi().await.context("accept heartbeat stream")?;
-    let quic = peer.downlink.quic.clone();
+    let quic = peer.downlink.threads.quic.clone();
     let beats = AbortOnDropHandle::new(quic.threads().spawn(receive_heartbeats(
         peer.clone(),
         speaker,

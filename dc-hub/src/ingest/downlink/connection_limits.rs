@@ -2,14 +2,17 @@
 //!
 //! Source addresses can be forged. So when there are many handshakes, clients have to prove their address
 //! (QUIC Retry), and each address is limited to a quarter of all handshakes.
+//!
+//! A late node takes only a few in a second. More would time out and be repeated, and it hears those sites over TLS meanwhile.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use wire::transport::Carrier;
+use wire::token_bucket::TokenBucket;
+use wire::transport::{Carrier, is_on_nodes_lane};
 
 /// Handshakes at the same time. Each takes about 30 kB and a millisecond of CPU time.
 const HANDSHAKES_MAX: usize = 1024;
@@ -17,6 +20,9 @@ const HANDSHAKES_MAX: usize = 1024;
 const HANDSHAKES_UNCHECKED: usize = 64;
 /// Handshakes from one address. Many sites may share the address of a router.
 const PER_ADDRESS_MAX: usize = HANDSHAKES_MAX / 4;
+/// A late node begins one handshake in this time, and so many at once.
+const LATE_INTERVAL: Duration = Duration::from_millis(100);
+const LATE_BURST: u32 = 10;
 /// Timeout of a handshake. Sites give up after 5 s.
 const HANDSHAKE: Duration = Duration::from_secs(10);
 /// Connections with one site's certificate: a session, heartbeats on each path, forwarding for eight
@@ -27,11 +33,20 @@ const PER_SITE_MAX: usize = 32;
 #[derive(Clone, Debug, Default)]
 pub struct ConnectionLimits(Arc<Mutex<Counts>>);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Counts {
     handshakes: usize,
     from: BTreeMap<IpAddr, usize>,
     sites: BTreeMap<String, usize>,
+    /// The handshakes that a late node may begin.
+    while_late: TokenBucket,
+}
+
+impl Default for Counts {
+    fn default() -> Self {
+        let while_late = TokenBucket::full(wire::clock::now(), LATE_BURST, LATE_INTERVAL);
+        Self { handshakes: 0, from: BTreeMap::new(), sites: BTreeMap::new(), while_late }
+    }
 }
 
 /// How to treat a new connection attempt.
@@ -62,12 +77,15 @@ enum SlotKind {
 
 impl ConnectionLimits {
     /// Accepts a connection attempt if the limits allow it.
-    pub(super) fn admit(&self, incoming: quinn::Incoming) -> Option<Handshake> {
+    pub(super) fn admit(&self, incoming: quinn::Incoming, is_late: bool) -> Option<Handshake> {
         let from = network(incoming.remote_address().ip());
         // TCP has proved the address of a tunnel.
         let is_proved =
             incoming.remote_address_validated() || Carrier::of(incoming.remote_address()) == Carrier::Tcp;
-        let verdict = self.0.lock().verdict(from, is_proved);
+        let verdict = match is_late && !is_on_nodes_lane(&incoming) {
+            true => self.0.lock().verdict_while_late(wire::clock::now(), from, is_proved),
+            false => self.0.lock().verdict(from, is_proved),
+        };
         match verdict {
             Admission::Accept => {
                 let place = self.enter(SlotKind::Handshake(from));
@@ -108,6 +126,15 @@ impl Counts {
             () if self.handshakes >= HANDSHAKES_MAX => Admission::Ignore,
             () if self.from.get(&from).is_some_and(|own| *own >= PER_ADDRESS_MAX) => Admission::Ignore,
             () => Admission::Accept,
+        }
+    }
+
+    /// Forged addresses must not use up the few handshakes that there is time for.
+    fn verdict_while_late(&mut self, now: Instant, from: IpAddr, checked: bool) -> Admission {
+        match self.verdict(from, checked) {
+            _ if !checked => Admission::ValidateAddress,
+            Admission::Accept if !self.while_late.try_take(now) => Admission::Ignore,
+            verdict => verdict,
         }
     }
 }
@@ -189,6 +216,17 @@ mod tests {
         assert!(limits.0.lock().from.is_empty());
     }
 
+    #[test]
+    fn a_late_node_takes_ten_handshakes_a_second_from_proved_addresses() {
+        let mut counts = Counts::default();
+        for second in 0..3 {
+            let now = wire::clock::now() + Duration::from_secs(2 * second);
+            assert_eq!(counts.verdict_while_late(now, address(2), false), Admission::ValidateAddress);
+            let verdicts = (0..100).map(|_| counts.verdict_while_late(now, address(1), true));
+            assert_eq!(verdicts.filter(|verdict| *verdict == Admission::Accept).count(), 10);
+        }
+    }
+
     #[tokio::test]
     async fn under_load_a_client_connects_after_address_validation() {
         let (authority, settings) = (Authority::generate(), TransportSettings::default());
@@ -202,9 +240,9 @@ mod tests {
         let _others: Vec<_> =
             (0..HANDSHAKES_UNCHECKED).map(|_| limits.enter(SlotKind::Handshake(address(1)))).collect();
         let accept = async {
-            let first = limits.admit(hub.accept().await.unwrap());
+            let first = limits.admit(hub.accept().await.unwrap(), false);
             assert!(first.is_none(), "nothing is kept of one who has not shown where he is");
-            let second = limits.admit(hub.accept().await.unwrap()).expect("he has shown it");
+            let second = limits.admit(hub.accept().await.unwrap(), false).expect("he has shown it");
             second.finish().await.unwrap()
         };
         let dial = connect_node(&caller, config, (Some("hub-1"), hub.local_addr().unwrap()), HANDSHAKE);

@@ -35,6 +35,7 @@ use archive::live::LiveSegments;
 use cluster::config::{HubConfig, PerSiteLimits};
 use cluster::load::NodeLoad;
 use cluster::sites::SiteRegistry;
+use cluster::threads::{NodeThreads, run_on};
 use custody::keepers::Keepers;
 use custody::storage::{Keeping, Storage};
 use fleet::encryption::KeyRelease;
@@ -48,8 +49,9 @@ use takeover::gateways::Gateways;
 use takeover::heartbeats::HeartbeatService;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 use vault::Vault;
-use wire::transport::{self, HubEndpoints, HubTcpListener, Identity, QuicHandle, TransportSettings};
+use wire::transport::{self, HubEndpoints, HubTcpListener, Identity, TransportSettings};
 
 pub use connection::ProtocolHandlers;
 pub use connection_limits::ConnectionLimits;
@@ -92,8 +94,7 @@ pub struct Downlink {
     pub provisioning: Arc<ProvisioningService>,
     /// Requested scrubs of sites.
     pub scrubs: Arc<ScrubRequestSenders>,
-    /// The threads that handle heartbeats: thousands arrive per second.
-    pub quic: QuicHandle,
+    pub threads: NodeThreads,
     pub load: NodeLoad,
     pub workers: Workers,
     /// `None` without a control log.
@@ -116,13 +117,15 @@ impl Downlink {
     pub fn bind(
         config: &HubConfig,
         identity: &Identity,
-        quic: &QuicHandle,
+        threads: &NodeThreads,
     ) -> anyhow::Result<(HubEndpoints, HubTcpListener)> {
         let listen: SocketAddr = config.hub.listen;
         // Never a single lane, so that small nodes run the same code as large ones.
         let lanes = config.hub.threads.max(2);
         let settings = TransportSettings { lanes, ..transport_settings() };
-        transport::bind_hub(listen, identity, &settings, quic)
+        // The threads that accept connections are those that wait for them.
+        let _within = threads.watch.enter();
+        transport::bind_hub(listen, identity, &settings, &threads.quic, &threads.control.clone().into())
             .with_context(|| format!("listen for sites on {listen} (hub.listen)"))
     }
 
@@ -138,19 +141,32 @@ impl Downlink {
         others: Option<ProtocolHandlers>,
         cancel: CancellationToken,
     ) {
+        let watch = self.threads.watch.clone();
+        let events = self.threads.main.spawn(self.events.pass_on(self.vault.archive()));
+        run_on(&watch, self.accept(endpoint, tcp, others, AbortOnDropHandle::new(events), cancel)).await;
+    }
+
+    /// Accepts connections until `cancel`, or until the task that passes on the archive's `events` has ended.
+    async fn accept(
+        self,
+        endpoint: HubEndpoints,
+        tcp: HubTcpListener,
+        others: Option<ProtocolHandlers>,
+        mut events: AbortOnDropHandle<()>,
+        cancel: CancellationToken,
+    ) {
         let mut connections = JoinSet::new();
-        let mut events = std::pin::pin!(self.events.pass_on(self.vault.archive()));
         let beats = self.workers.spawn("heartbeats over TCP", |_| self.intake.clone().listen(tcp));
         loop {
             tokio::select! {
                 incoming = endpoint.accept() => match incoming {
-                    Some(incoming) => if let Some(handshake) = self.connection_limits.admit(incoming) {
+                    Some(incoming) => if let Some(handshake) = self.connection_limits.admit(incoming, self.load.is_late()) {
                         connections.spawn(connection::serve(self.clone(), others.clone(), handshake));
                     }
                     None => break,
                 },
                 Some(_) = connections.join_next() => {}
-                () = &mut events => break,
+                _ = &mut events => break,
                 () = cancel.cancelled() => break,
             }
         }

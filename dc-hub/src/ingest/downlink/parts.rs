@@ -99,9 +99,9 @@ async fn receive(
     let reading = read_part(peer.clone(), reader, memory, bytes);
     // Each packet wakes the reader, which costs least on the thread that has received it.
     let arrived = match bytes >= LARGE_PART_BYTES {
-        true => {
-            AbortOnDropHandle::new(peer.downlink.quic.threads().spawn(reading)).await.context("read part")?
-        }
+        true => AbortOnDropHandle::new(peer.downlink.threads.quic.threads().spawn(reading))
+            .await
+            .context("read part")?,
         false => reading.await,
     };
     let Some(ArrivedPart { reader, message, memory }) = arrived? else { return Ok(None) };

@@ -27,6 +27,10 @@ pub trait SiteAuthoritySource: Send + Sync {
     fn has_unconfirmed_holds(&self, _: &SiteId) -> bool {
         false
     }
+    /// Whether the hub has more sites than it can watch, and this is one of those beyond that.
+    fn is_unwatched(&self, _: &SiteId) -> bool {
+        false
+    }
     /// Checks whether `host` may forward footage that it recorded as a standby of `site`.
     fn check_may_forward(
         &self,

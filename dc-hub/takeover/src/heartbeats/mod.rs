@@ -316,6 +316,9 @@ impl HeartbeatService {
                 next_list = wire::clock::now() + CAMERA_LIST_INTERVAL;
             }
             let turned_away = self.turned_away_beside(speaker.site(), &message);
+            // The takeovers of the sites for which its machine records wait for its heartbeats too.
+            let is_alone =
+                matches!(&message.kind, Some(site_message::Kind::Beat(beat)) if beat.colocated.is_empty());
             if let Some(number) = self.handle_message(speaker, message)? {
                 let has_gateway = self.witnessed.has_gateway(speaker.site());
                 let position = self.position(speaker.site()).filter(|now| told.replace(*now) != Some(*now));
@@ -330,11 +333,18 @@ impl HeartbeatService {
                     problems,
                     turned_away,
                     holds_back: session && self.load.keeps_holding_back(),
+                    slow_down: is_alone && self.wants_fewer_heartbeats(speaker.site()),
                     takes_compressed: history.is_empty(),
                 };
                 write_message(send, hub_message::Kind::BeatAck(ack)).await?;
             }
         }
+    }
+
+    /// No takeover waits for an unwatched site's heartbeats, and a node that keeps being late allows for longer silences anyway.
+    fn wants_fewer_heartbeats(&self, site: &SiteId) -> bool {
+        self.site_authority.is_unwatched(site)
+            || (self.load.keeps_being_late() && self.site_authority.standby_node(site).is_empty())
     }
 
     /// The cameras that turn their own recorder away, of the sites for which this machine may record.

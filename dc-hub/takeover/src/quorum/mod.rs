@@ -78,6 +78,8 @@ pub use site_authority::SiteAuthorityView;
 /// What the deciding core listens to, and whom it tells.
 pub struct QuorumPorts {
     pub load: cluster::load::NodeLoad,
+    /// The runtime of the control log.
+    pub control: tokio::runtime::Handle,
     pub peers: HubPeers,
     /// Messages from the other nodes.
     pub peer_messages: mpsc::Receiver<(NodeId, PeerMessage)>,
@@ -125,7 +127,8 @@ impl Quorum {
     /// Starts the deciding core. When the node shuts down, it stops the standbys on this node and ends; the receiver
     /// tells when.
     ///
-    /// It runs on its own thread, since a core that is called late assumes that it hung, and abstains.
+    /// It runs on its own thread, since a core that is called late assumes that it hung, and abstains. That thread has
+    /// the caller's priority.
     pub fn start(
         node: &NodeContext,
         ports: QuorumPorts,
@@ -150,13 +153,12 @@ impl Quorum {
             keepers: Some(keepers),
         };
         let (ended, has_ended) = watch::channel(false);
-        let main = tokio::runtime::Handle::current();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let runtime = runtime.context("create the runtime of the deciding core")?;
         ports.load.measure_quorum(runtime.handle());
         let (worker, node) = (node.workers.add("takeover decisions"), node.clone());
         let run = move || {
-            let run = task::run(node, host, ports, (history, cameras, shown, sites), main);
+            let run = task::run(node, host, ports, (history, cameras, shown, sites));
             worker.run_blocking(|| runtime.block_on(run));
             ended.send_replace(true);
         };

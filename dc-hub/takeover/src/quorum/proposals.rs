@@ -27,14 +27,14 @@ const WAITING_MAX: usize = WAITING_PROPOSALS.max;
 #[derive(Clone)]
 pub(super) struct Proposals {
     log: ControlLog,
-    main: Handle,
+    runtime: Handle,
     queue: Arc<Mutex<Queue>>,
 }
 
 impl Proposals {
-    /// `main` is the runtime to propose on, since the disk must not block the quorum's thread.
-    pub(super) fn new(log: ControlLog, main: Handle) -> Self {
-        Self { log, main, queue: Arc::default() }
+    /// It proposes on `runtime`, since the disk must not block the quorum's thread.
+    pub(super) fn new(log: ControlLog, runtime: Handle) -> Self {
+        Self { log, runtime, queue: Arc::default() }
     }
 
     /// Proposes a command as soon as possible.
@@ -55,7 +55,7 @@ impl Proposals {
             let next = self.queue.lock().take();
             let Some((urgency, command)) = next else { return };
             let proposals = self.clone();
-            self.main.spawn(async move {
+            self.runtime.spawn(async move {
                 propose(&proposals.log, command).await;
                 proposals.queue.lock().done(urgency);
                 proposals.start();

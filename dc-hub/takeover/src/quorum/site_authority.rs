@@ -204,6 +204,11 @@ impl SiteAuthoritySource for SiteAuthorityView {
         self.known.lock().state.site(site).is_some_and(SiteRecord::has_unconfirmed_holds)
     }
 
+    fn is_unwatched(&self, site: &SiteId) -> bool {
+        let state = &self.known.lock().state;
+        state.site(site).is_some_and(|known| state.is_unwatched(known))
+    }
+
     fn check_may_forward(
         &self,
         site: &SiteId,

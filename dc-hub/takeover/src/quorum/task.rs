@@ -68,10 +68,18 @@ pub(super) async fn run(
         watch::Sender<StandbyProtection>,
         Arc<SiteRegistry>,
     ),
-    main: Handle,
 ) {
-    let QuorumPorts { peers, mut peer_messages, mut heard, standby, mut facts, site_authority, marks, load } =
-        ports;
+    let QuorumPorts {
+        peers,
+        mut peer_messages,
+        mut heard,
+        standby,
+        mut facts,
+        site_authority,
+        marks,
+        load,
+        control,
+    } = ports;
     let (me, log, config, cancel) = (node.me(), node.log, node.config.now(), node.workers.shutdown_token());
     let settings = QuorumSettings::default();
     let (standby, outputs) = standby.unzip();
@@ -89,8 +97,8 @@ pub(super) async fn run(
         }),
         drilled: log.state().sites().values().any(|site| site.drill.is_some()),
         state: log.state(),
-        proposals: Proposals::new(log.clone(), main.clone()),
-        handing_over: LeadershipHandover { main, under_way: Arc::default() },
+        proposals: Proposals::new(log.clone(), control.clone()),
+        handing_over: LeadershipHandover { runtime: control, under_way: Arc::default() },
         leader: None,
         me,
         host,
@@ -606,7 +614,7 @@ fn log_event(event: &ControlEvent) {
 
 /// Hands over leadership of the control log, one attempt at a time.
 struct LeadershipHandover {
-    main: Handle,
+    runtime: Handle,
     under_way: Arc<AtomicBool>,
 }
 
@@ -616,7 +624,7 @@ impl LeadershipHandover {
             return;
         }
         let (log, under_way) = (log.clone(), self.under_way.clone());
-        self.main.spawn(async move {
+        self.runtime.spawn(async move {
             log.hand_over().await;
             under_way.store(false, Ordering::Relaxed);
         });

@@ -19,6 +19,7 @@
 //! | `uplink_governor` | how much of the site's line the streams may take (pure) | which streams |
 //! | `round_trips` | a route's round trip, and whether it has a queue (pure) | |
 //! | `stalled_cameras` | which cameras need frequent probes (pure) | |
+//! | `signs` | what this node has last noticed of a site's recorder (pure) | |
 //! | `site` | one site's task | other sites |
 //!
 //! No call blocks, and all outputs go through bounded queues. Each site has its own task, so that problems of
@@ -36,6 +37,7 @@ mod round_trips;
 mod route;
 mod route_choice;
 mod routes;
+mod signs;
 mod site;
 mod site_spec;
 mod stalled_cameras;
@@ -63,6 +65,7 @@ pub use config_store::{StandbyConfigStore, StandbyConfigStoreError};
 pub use head_starts::HeadStarts;
 pub use modules::StandbyModules;
 pub use protection::CameraProtection;
+use signs::RecorderSigns;
 pub use site_spec::SiteStandbySpec;
 use stalled_cameras::StalledCameras;
 
@@ -129,29 +132,6 @@ struct SiteHandle {
     turned_away: Vec<CameraId>,
 }
 
-/// What this node has last noticed of a site's own recorder.
-#[derive(Clone, Default)]
-struct RecorderSigns {
-    /// The last one.
-    heartbeat: Option<(BootInstant, LostCameras)>,
-    /// The cameras of which that heartbeat reported nothing new.
-    stalled: Vec<CameraId>,
-    /// Those that it reported as refused, whatever the reason.
-    refused: Vec<CameraId>,
-    /// Those that it reported as recorded.
-    recorded: Vec<CameraId>,
-    /// Those of which a device turns any stream away.
-    turned_away: Vec<CameraId>,
-    /// The cameras to which the standby on another node gets no connection, and when it last said so.
-    needed_elsewhere: Option<(BootInstant, Vec<CameraId>)>,
-    /// Since that heartbeat.
-    closed_at: Option<BootInstant>,
-    /// When it last ran according to a gateway, if that is after the other two.
-    proved_at: Option<BootInstant>,
-    /// What the site's standby has asked this node to keep as well, since that heartbeat.
-    spare: Option<AheadStreams>,
-}
-
 impl StandbyHost {
     /// Starts without any standbys.
     pub fn start(options: StandbyHostOptions, workers: &Workers) -> (Self, StandbyReportReceivers) {
@@ -197,8 +177,12 @@ impl StandbyHost {
     ) {
         let refused = heartbeat.cameras.iter().filter(|report| report.state == CameraState::Refused);
         let recorded = heartbeat.cameras.iter().filter(|report| report.is_recorded());
-        if let Some(handle) = self.shared.sites.lock().get_mut(site) {
+        let late_at = self.shared.options.load.late_at();
+        if let Some(handle) = self.shared.sites.lock().get_mut(site)
+            && !handle.signs.borrow().is_outdated(boot(), heartbeat, late_at)
+        {
             handle.signs.send_replace(RecorderSigns {
+                newest: Some((heartbeat.origin, heartbeat.number)),
                 heartbeat: Some((boot(), LostCameras::of(heartbeat))),
                 stalled: handle.stalled.update(boot(), &heartbeat.cameras),
                 refused: refused.map(|report| report.camera.clone()).collect(),

@@ -1,17 +1,19 @@
 //! A simulated site: its session and its heartbeats.
 
-use std::collections::VecDeque;
-use std::net::SocketAddr;
+use std::collections::{BTreeMap, VecDeque};
+use std::mem::DropGuard;
+use std::net::{Shutdown, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use prost::Message;
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::OnceCell;
-use tokio::time::MissedTickBehavior;
 use wire::chain::ChainHead;
 use wire::proto::{hub_message, site_message};
 use wire::seal::SealingKey;
@@ -25,6 +27,8 @@ use super::counts::Counts;
 const CONNECT_MAX: Duration = Duration::from_secs(20);
 /// The interval of additional heartbeats over TLS while QUIC works.
 const OVER_TLS: Duration = Duration::from_secs(4);
+/// As an agent's: once the next acknowledgement over QUIC is this late, all heartbeats go over TLS too.
+const ACK_OVERDUE: Duration = Duration::from_millis(500);
 /// The interval at which a camera's fragments become durable.
 const FRAGMENT: Duration = Duration::from_secs(1);
 /// As an agent's, so that heartbeats overtake the session's footage.
@@ -38,6 +42,12 @@ pub(crate) struct Hub {
     pub(crate) counts: Arc<Counts>,
     /// Whether it speaks only QUIC.
     pub(crate) bare: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum HeartbeatTransport {
+    Quic,
+    Tls,
 }
 
 /// A session in which the hub has answered the offer.
@@ -59,6 +69,8 @@ pub(crate) struct Site {
     camera_server: Option<SocketAddr>,
     /// One for all its connections, since each takes megabytes.
     endpoint: OnceCell<quinn::Endpoint>,
+    /// Until when QUIC counts as working, for each node.
+    quic_works_until: Mutex<BTreeMap<SocketAddr, Instant>>,
 }
 
 /// The certificate in a site's folder.
@@ -85,6 +97,7 @@ impl Site {
             began: wire::clock::now(),
             camera_server: None,
             endpoint: OnceCell::new(),
+            quic_works_until: Mutex::default(),
         })
     }
 
@@ -194,36 +207,50 @@ impl Site {
         let sealed = key.seal(&self.id, &self.configuration().encode_to_vec())?;
         say(&mut send, site_message::Kind::Configuration(sealed)).await?;
         hub.counts.joined();
-        self.beat(&mut send, &mut beats, self.every, Some(&hub.counts)).await
+        self.beat(&mut send, &mut beats, hub, HeartbeatTransport::Quic).await
     }
 
     pub(crate) async fn over_tls(&self, hub: &Hub) -> anyhow::Result<()> {
         let dialer = TcpDialer::new(&self.identity)?;
         let (_, stream) = dialer.connect(hub.address, CONNECT_MAX).await?;
-        let (receive, mut send) = tokio::io::split(stream);
+        // It ends without a goodbye, as the connection of a killed process does.
+        let mut stream =
+            DropGuard::new(stream, |stream| drop(SockRef::from(&stream).shutdown(Shutdown::Both)));
+        let (receive, mut send) = tokio::io::split(&mut *stream);
         say(&mut send, site_message::Kind::Hello(self.hello(proto::Purpose::Beats))).await?;
         let mut reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
-        self.beat(&mut send, &mut reader, OVER_TLS, None).await
+        self.beat(&mut send, &mut reader, hub, HeartbeatTransport::Tls).await
     }
 
-    /// Sends heartbeats periodically and reads the acks.
+    /// Sends heartbeats when an agent would, and reads the acks.
     async fn beat<R, W>(
         &self,
         send: &mut W,
         reader: &mut frame::Reader<R>,
-        every: Duration,
-        counts: Option<&Counts>,
+        hub: &Hub,
+        transport: HeartbeatTransport,
     ) -> anyhow::Result<()>
     where
         R: AsyncRead + Unpin,
         W: AsyncWrite + Unpin,
     {
-        let mut ticks = tokio::time::interval(every);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut every = self.every;
+        let mut sent: Option<Instant> = None;
         let mut unacked: VecDeque<(u64, Instant)> = VecDeque::new();
+        let due = |sent: Instant, every: Duration| match self.quic_works_until.lock().get(&hub.address) {
+            Some(until) if transport == HeartbeatTransport::Tls => {
+                (sent + OVER_TLS).min(*until).max(sent + every)
+            }
+            _ => sent + every,
+        };
         loop {
+            let next = sent.map_or_else(wire::clock::now, |sent| due(sent, every));
             tokio::select! {
-                _ = ticks.tick() => {
+                () = tokio::time::sleep_until(next.into()) => {
+                    if sent.is_some_and(|sent| due(sent, every) > next) {
+                        continue;
+                    }
+                    sent = Some(wire::clock::now());
                     let beat = self.at(wire::clock::now());
                     unacked.push_back((beat.number, wire::clock::now()));
                     say(send, site_message::Kind::Beat(beat)).await?;
@@ -232,10 +259,14 @@ impl Site {
                     let message = message.context("read acks")?.context("the hub ended the beats")?;
                     match message.kind {
                         Some(hub_message::Kind::BeatAck(ack)) => {
+                            every = if ack.slow_down { wire::SLOW_HEARTBEAT_INTERVAL } else { self.every };
+                            if transport == HeartbeatTransport::Quic {
+                                self.quic_works_until.lock().insert(hub.address, wire::clock::now() + every + ACK_OVERDUE);
+                            }
                             while let Some((number, at)) = unacked.front().copied().filter(|(number, _)| *number <= ack.number) {
                                 unacked.pop_front();
-                                if let Some(counts) = counts.filter(|_| number == ack.number) {
-                                    counts.acked(at.elapsed());
+                                if transport == HeartbeatTransport::Quic && number == ack.number {
+                                    hub.counts.acked(at.elapsed());
                                 }
                             }
                         }

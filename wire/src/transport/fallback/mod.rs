@@ -50,8 +50,8 @@ pub struct HubDialer<'a> {
     pub settings: &'a TransportSettings,
     pub quic: &'a QuicHandle,
     pub egress: &'a Egress,
-    /// A hub node dials over UDP from the port on which it listens. Such a connection can't move to TCP: it ends when UDP
-    /// gets blocked, and the next one uses a tunnel.
+    /// A hub node dials over UDP from the port on which it listens, to the other's lane for nodes. Such a connection can't move to TCP:
+    /// it ends when UDP gets blocked, and the next one uses a tunnel.
     pub listening: Option<&'a Endpoint>,
 }
 
@@ -143,7 +143,9 @@ impl Attempt<'_> {
     async fn over_udp(&self) -> Result<HubConnection, ConnectError> {
         if let Some(endpoint) = self.dialer.listening {
             let HubDialer { identity, protocol, settings, .. } = self.dialer;
-            let config = endpoint::quic_config(identity, protocol, settings).map_err(EndpointError::from)?;
+            let mut config =
+                endpoint::quic_config(identity, protocol, settings).map_err(EndpointError::from)?;
+            config.initial_dst_cid_provider(Arc::new(super::lanes::first_id_of_node));
             let connection = self.handshake(endpoint, config).await?;
             let carrier = watch::channel(Carrier::Udp).1;
             return Ok(HubConnection { endpoint: endpoint.clone(), connection, carrier });

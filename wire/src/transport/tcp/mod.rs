@@ -6,6 +6,7 @@ mod dialer;
 
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
@@ -185,6 +186,12 @@ pub struct TcpConnection(TlsStream<TcpStream>, ByteMeter);
 impl TcpConnection {
     pub fn peer_chain(&self) -> Result<CertificateChain, CertificateSubjectError> {
         CertificateChain::parse(self.0.get_ref().1.peer_certificates().unwrap_or_default())
+    }
+}
+
+impl AsFd for TcpConnection {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.get_ref().0.as_fd()
     }
 }
 

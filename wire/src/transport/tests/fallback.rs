@@ -25,7 +25,7 @@ impl Firewalled {
     async fn start(authority: &Authority, has_tunnels: bool) -> Self {
         let identity = authority.identity(for_hub("node-1"));
         let (endpoint, mut listener) =
-            bind_hub(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
+            bind_hub(loopback(), &identity, &TransportSettings::default(), &here(), &here()).unwrap();
         listener.tunnels = listener.tunnels.filter(|_| has_tunnels);
         let hub = endpoint.local_addr().unwrap();
         let (udp, front) = loop {
@@ -245,5 +245,5 @@ async fn a_certificate_of_another_authority_gets_no_tunnel() {
     hub.udp.cut();
     let error = hub.dial(Protocol::Site, &stranger, Duration::from_secs(2)).await.unwrap_err().to_string();
     assert!(error.contains("it doesn't trust the authority"), "{error}");
-    assert_eq!(hub.endpoint.0.iter().map(quinn::Endpoint::open_connections).sum::<usize>(), 0);
+    assert_eq!(hub.endpoint.lanes.iter().map(quinn::Endpoint::open_connections).sum::<usize>(), 0);
 }

@@ -77,6 +77,12 @@ impl ControlState {
         limits.min().map(|sites| sites as usize)
     }
 
+    /// Whether the hub has more sites than it can watch, and this one has no standby. Nobody probes its cameras then.
+    pub fn is_unwatched(&self, site: &SiteRecord) -> bool {
+        site.present_or_next_standby().is_none()
+            && self.watched_sites_max().is_some_and(|max| self.sites.len() > max)
+    }
+
     /// A second node that probes a site's cameras, in case the standby's host fails together with the site's
     /// recorder. It is in another failure domain if possible. No capacity is reserved there. In a hub with more sites
     /// than it can watch, those without a standby have none.
@@ -91,8 +97,7 @@ impl ControlState {
     }
 
     fn backup_prober_of(&self, name: &SiteId, site: &SiteRecord) -> Option<&HostId> {
-        let is_crowded = || self.watched_sites_max().is_some_and(|max| self.sites.len() > max);
-        if site.revoked || (site.present_or_next_standby().is_none() && is_crowded()) {
+        if site.revoked || self.is_unwatched(site) {
             return None;
         }
         let home = self.hosts.get(&site.spec.home).map(|host| &host.spec.domain);

@@ -184,7 +184,7 @@ impl Leader {
             && site.drill.is_none()
             && site.assisted.is_empty()
             && look.watch.fitness.abstain_reason(look.now).is_none()
-            && look.holder.is_fresh(look.now, timers)
+            && (look.holder.is_fresh(look.now, timers) || look.is_silence_excused())
             && look.stalled().is_empty()
             && !look.state.frozen().contains(look.name)
     }
@@ -293,6 +293,16 @@ fn voter_on(state: &ControlState, host: &HostId) -> Option<NodeId> {
 }
 
 impl SiteView<'_> {
+    /// Whether this node has been late during a silence that is still short. Verdicts that change with every delayed heartbeat would
+    /// add to the load of all nodes.
+    fn is_silence_excused(&self) -> bool {
+        let timers = &self.watch.settings.timers;
+        let silent_for = self.holder.silent_for(self.now);
+        silent_for < timers.short_silence_max
+            && self.watch.busy.late_at.is_some_and(|at| self.now.since(at) < silent_for)
+            && self.holder.observed_silence(self.now, timers).is_none()
+    }
+
     /// Cameras that answer, but are not recorded by the site's own recorder. Cameras with a single session
     /// are left out while somebody else uses it.
     fn stalled(&self) -> BTreeSet<CameraId> {

@@ -16,7 +16,11 @@ impl Leader {
         let Some(host) = look.site.candidate() else { return };
         let settings = &look.watch.settings;
         let in_doubt = look.holder.silent_for(look.now) >= settings.timers.short_silence_min;
-        let limit = if in_doubt { settings.host_silent_max_in_doubt } else { settings.host_silent_max };
+        // A leader that is late may have missed the host's reports. A move would cost the head start.
+        let was_late =
+            look.watch.busy.late_at.is_some_and(|at| look.now.since(at) < settings.host_silent_max_in_doubt);
+        let limit =
+            if in_doubt && !was_late { settings.host_silent_max_in_doubt } else { settings.host_silent_max };
         let mute = look.watch.is_host_silent(look.now, host, look.watched.candidate_since, limit)
             || look.watch.is_node_gone(look.now, look.state, host);
         if mute {

@@ -2,8 +2,9 @@
 
 use super::*;
 use crate::authority::AuthorityStage::Recording;
+use crate::control::ControlCommand;
 use crate::detector::NodeHealth;
-use crate::fixtures::{beat, ms, secs, site};
+use crate::fixtures::{beat, hub, ms, secs, site};
 use crate::ids::NodeId;
 use crate::recording::{OutageCause, RecordedBy};
 
@@ -125,4 +126,33 @@ fn a_site_gets_another_standby_within_seconds_when_the_leader_was_its_standby() 
     assert_eq!(standby(&world), Some(dead.clone()));
     world.kill(1, ms(3000));
     world.until(secs(7), |world| standby(world).is_some_and(|host| host != dead));
+}
+
+#[test]
+fn a_late_leader_moves_no_standby_for_the_reports_of_four_seconds() {
+    for (is_late, has_moved) in [(true, false), (false, true)] {
+        let mut world = World::new(1, 1);
+        world.commit(ControlCommand::AssignStandby { site: site(1), host: Some(hub(2)) });
+        world.advance(secs(5));
+        world.are_late = is_late;
+        world.places.get_mut(&1).unwrap().alive = false;
+        world.kill(2, ms(0));
+        world.advance(secs(4));
+        assert_eq!(world.log.state.site(&site(1)).unwrap().candidate() != Some(&hub(2)), has_moved);
+    }
+}
+
+#[test]
+fn a_late_leader_keeps_its_verdict_for_the_first_four_seconds_of_a_silence() {
+    use crate::quorum::SiteVerdict::{Healthy, Undecided};
+    for (is_late, silence_ms, expected) in
+        [(false, 2600, Undecided), (true, 3400, Healthy), (true, 5000, Undecided)]
+    {
+        let mut world = World::new(1, 1);
+        world.are_late = is_late;
+        world.advance(secs(5));
+        set_line(&mut world, 1, false, false);
+        world.advance(ms(silence_ms));
+        assert_eq!(world.last_verdicts[&1], expected, "after {silence_ms} ms");
+    }
 }

@@ -218,6 +218,11 @@ impl StandbyRunner {
         self.head_start.handle_lateness(late_at);
     }
 
+    /// At that time this host asked for fewer heartbeats, or held footage back, behind which they may wait.
+    pub fn expect_slow_heartbeats(&mut self, at: BootInstant) {
+        self.head_start.expect_slow_heartbeats(at);
+    }
+
     /// This host knew of no leader at that time, so no verdict could have reached it.
     pub fn handle_leaderless(&mut self, at: BootInstant) {
         self.head_start.handle_undecided(at);

@@ -107,13 +107,23 @@ fn false_starts_are_limited_in_number_and_time() {
 }
 
 #[test]
-fn a_late_host_suspects_a_silence_once_it_has_caught_up_or_after_five_seconds() {
+fn a_late_host_suspects_a_silence_once_it_has_caught_up_or_after_three_seconds() {
     let mut hub = Hub::heard(Log::fleet(1));
     assert_eq!(hub.be_late_for(secs(1)), None);
     assert!(hub.runner.is_silence_excused(hub.now));
     assert_eq!((hub.review(ms(749)), hub.review(ms(1))), (None, both()));
 
-    assert_eq!(Hub::heard(Log::fleet(1)).be_late_for(secs(10)), Some(secs(5)));
+    assert_eq!(Hub::heard(Log::fleet(1)).be_late_for(secs(10)), Some(secs(3)));
+}
+
+#[test]
+fn a_host_that_slows_heartbeats_down_waits_two_seconds_however_many_false_starts_it_has_made() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    for _ in 0..5 {
+        hub.runner.expect_slow_heartbeats(hub.now);
+        assert_eq!((hub.review(ms(1999)), hub.review(ms(1))), (None, both()));
+        hub.beat();
+    }
 }
 
 #[test]
@@ -121,8 +131,8 @@ fn a_host_that_was_late_gives_a_returning_recorder_time_to_connect_for_good() {
     let mut hub = Hub::heard(Log::fleet(1));
     hub.now = hub.now + secs(60);
     hub.runner.handle_lateness(hub.now);
-    for _ in 0..3 {
-        assert_eq!((hub.beat(), hub.review(secs(1)), hub.review(secs(3))), (None, None, None));
+    for _ in 0..6 {
+        assert_eq!((hub.beat(), hub.review(secs(1)), hub.review(secs(1))), (None, None, None));
     }
     hub.beat();
     assert_eq!(hub.review(ms(750)), both(), "the lateness is long past");

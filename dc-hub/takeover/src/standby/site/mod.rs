@@ -238,10 +238,14 @@ impl SiteTask {
         self.follow_head_start(action);
     }
 
-    /// Tells the runner when this host was last behind with its work, or without a leader. Both delay a verdict.
+    /// Tells the runner when this host was last late, held footage back, or had no leader. Those delay heartbeats or a verdict.
     fn follow_delays(&mut self) {
-        if let Some(behind_at) = self.shared.options.load.behind_at() {
-            self.runner.handle_lateness(behind_at);
+        if let Some(late_at) = self.shared.options.load.late_at() {
+            self.runner.handle_lateness(late_at);
+        }
+        let load = &self.shared.options.load;
+        if let Some(at) = load.keeps_being_late().then(boot).or(load.held_back_at()) {
+            self.runner.expect_slow_heartbeats(at);
         }
         if let Some(at) = *self.shared.leaderless_at.lock() {
             self.runner.handle_leaderless(at);
