@@ -168,9 +168,10 @@ impl Stage {
         node.start()
     }
 
-    /// Keeps the files, and prints the end of each log and what the nodes say now.
+    /// Keeps the files, and prints the error, the end of each log and what the nodes say now.
     pub(super) fn with_evidence(&mut self, error: anyhow::Error) -> anyhow::Error {
         self.dir.disable_cleanup(true);
+        eprintln!("{error:#}");
         self.rig.print_logs();
         let print = |node: &Daemon, path: &str| match node.get(path) {
             Ok(answer) => eprintln!("--- {path} at {}: {answer}", node.name),
