@@ -29,6 +29,10 @@ impl Fragment {
         self.samples.first().is_some_and(|first| first.key)
     }
 
+    pub(crate) fn end(&self) -> UnixMicros {
+        self.start + self.length()
+    }
+
     fn length(&self) -> Duration {
         Duration::from_secs(self.samples.iter().map(|sample| u64::from(sample.duration)).sum())
             / VIDEO_TIMESCALE

@@ -183,6 +183,7 @@ impl Supervisor {
 
     async fn run_process(&mut self, module: &Module, first: Fragment) -> Ending {
         let silence_max = SILENCE_MIN.max(3 * self.context.fragment);
+        let mut watched_until = first.end();
         let launch = Launch { program: self.program(module), first, timeout: module.timeout, silence_max };
         let (site, stream, name) = (&self.context.site, &self.job.ledger.stream, &self.job.name);
         let mut process = match Process::start(launch, &mut self.reporter, &self.claim).await {
@@ -211,11 +212,12 @@ impl Supervisor {
                 () = self.claim.replaced() => break Ending::Restart(None),
                 fragment = self.source.next() => match process.fits(&fragment) && !is_held() {
                     true if stop_at.is_some() && fragment.is_key() => {
-                        self.context.host.relief().set_watched_until(site, stream.camera(), fragment.start);
+                        watched_until = fragment.start;
                         break Ending::Stopped;
                     }
                     true => {
                         given = clock::now();
+                        watched_until = fragment.end();
                         process.give(fragment);
                     }
                     false => break Ending::Restart(Some(fragment)),
@@ -226,6 +228,9 @@ impl Supervisor {
                 },
             }
         };
+        if self.context.is_standby {
+            self.context.host.relief().set_watched_until(site, stream.camera(), watched_until);
+        }
         let Ending::Failed(why) = ending else {
             process.finish().await;
             process.end().await;

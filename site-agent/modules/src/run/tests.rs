@@ -51,8 +51,12 @@ fn counter() -> Module {
 }
 
 impl Bench {
-    /// Only the sub stream has video.
     async fn new(declared: Vec<Module>) -> Self {
+        Self::on(declared, false).await
+    }
+
+    /// Only the sub stream has video.
+    async fn on(declared: Vec<Module>, is_standby: bool) -> Self {
         let (dir, site) = (tempfile::tempdir().unwrap(), SiteId::new("shop-1").unwrap());
         let (archive, host) = (Archive::open(dir.path()).unwrap(), ModuleHost::default());
         host.set_modules(declared);
@@ -63,7 +67,7 @@ impl Bench {
             live,
             host,
             fragment: FRAME,
-            is_standby: false,
+            is_standby,
         };
         let (modules, mut boards) = (RunningModules::new(context.clone()), BTreeMap::new());
         let analysis = Analysis { modules: vec!["count".to_owned()], motion: None };
@@ -203,4 +207,15 @@ async fn a_module_that_the_machine_lacks_fails_and_a_module_follows_the_recorded
     assert_eq!(bench.boards["sub"].all(), []);
     bench.modules.remove_stream(&ledger("main").stream);
     bench.play_until(|bench| !bench.texts("frame").is_empty()).await;
+}
+
+#[tokio::test]
+async fn a_standby_says_how_far_its_module_has_watched_although_no_keyframe_follows() {
+    let arguments = vec!["-c".into(), COUNTER.replace("count == 2", "False").into()];
+    let mut bench = Bench::on(vec![Module { arguments, ..counter() }], true).await;
+    bench.play_until(|bench| bench.texts("frame").len() >= 3).await;
+    let Bench { modules, context, began, frames, _dir, .. } = bench;
+    modules.stop().await;
+    let watched = context.host.relief().watched_until(&context.site, "door").unwrap().since(began);
+    assert!((3 * FRAME..=frames * FRAME).contains(&watched), "{watched:?} of {frames} frames");
 }
