@@ -330,7 +330,8 @@ fn merge_segments(recordings: Vec<RecordedSegment>) -> Vec<RecordedSegment> {
 /// Keeps the most advanced record of each run. An archive that a site has left never learns how the run ended, so a run of the
 /// site's recorder without an end counts as crashed once another has begun after it.
 fn merge_runs(mut runs: Vec<RecorderRun>) -> Vec<RecorderRun> {
-    let progress = |run: &RecorderRun| std::cmp::Reverse((run.last, run.end.is_some()));
+    let progress =
+        |run: &RecorderRun| std::cmp::Reverse((run.last, run.end.is_some(), run.last_of_other_streams));
     runs.sort_by(|a, b| (&a.ledger, progress(a)).cmp(&(&b.ledger, progress(b))));
     runs.dedup_by(|next, first| next.ledger == first.ledger);
     let latest = runs.iter().filter(|run| run.by_site).map(|run| run.opened).max();

@@ -6,7 +6,7 @@ use archive::{ArchiveChange, LedgerSender, VaultArchive, VaultChange};
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
-use wire::{LedgerId, OriginKind, RangeSet, TimeRange, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, StreamId, TimeRange, UnixMicros};
 
 use super::*;
 use crate::coverage::{Viewpoint, cause_name, summary};
@@ -160,5 +160,28 @@ fn at_the_partner_its_own_runs_explain_the_gaps() {
             (10, "camera_down", OriginKind::Recorder),
             (30, "host_down", OriginKind::Recorder),
         ],
+    );
+}
+
+#[test]
+fn a_takeover_explains_a_stream_for_as_long_as_its_standby_records_the_camera() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
+    let (own, main) = (ledger(1), ledger(2));
+    let beside = |camera| LedgerId { stream: StreamId::new(camera, "sub").unwrap(), ..ledger(2) };
+    open_ledger(&archive, &own);
+    record(&archive, &own, 0);
+    for (ledger, numbers) in [(&main, 1..2), (&beside(main.stream.camera()), 2..4), (&beside("other"), 2..6)]
+    {
+        let opened = UnixMicros(10 * S);
+        submit(&archive, ArchiveChange::OpenStandby { ledger: ledger.clone(), site: site(), opened });
+        numbers.for_each(|number| {
+            record(&archive, ledger, number);
+        });
+    }
+    let found = read(&archive, Viewpoint::Vault { late: Some("the site is not connected".to_owned()) });
+    assert_eq!(
+        [5, 20, 33, 35].map(|second| state_at(&found, second).0),
+        ["host_down", "host_down", "host_down", "pending"]
     );
 }

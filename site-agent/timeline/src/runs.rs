@@ -192,6 +192,7 @@ impl<'a> SiteRunIndex<'a> {
             ledger: ledger.id.clone(),
             opened: ledger.opened,
             last,
+            last_of_other_streams: self.last_of_other_streams(ledger),
             end,
             by_site: ledger.by_site,
             awaits_entries: self.archive.awaits_entries(&self.site, &ledger.id),
@@ -201,6 +202,18 @@ impl<'a> SiteRunIndex<'a> {
                 None
             },
         }))
+    }
+
+    /// See [`RecorderRun::last_of_other_streams`].
+    fn last_of_other_streams(&self, ledger: &LedgerSummary) -> Option<UnixMicros> {
+        if ledger.by_site {
+            return None;
+        }
+        let LedgerId { origin, stream } = &ledger.id;
+        let others =
+            self.ledgers.iter().filter(|(other, _)| *other != stream && other.camera() == stream.camera());
+        let of_run = others.flat_map(|(_, ledgers)| ledgers).filter(|other| other.id.origin == *origin);
+        of_run.map(|other| other.last).max()
     }
 
     /// Returns the text of the event with which the recorder has stopped, if that event is the ledger's last entry and has a

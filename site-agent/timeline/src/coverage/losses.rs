@@ -232,6 +232,7 @@ mod tests {
             ledger: ledger(1),
             opened: UnixMicros(0),
             last: UnixMicros(10),
+            last_of_other_streams: None,
             end: None,
             by_site: true,
             awaits_entries: false,

@@ -228,6 +228,9 @@ pub struct RecorderRun {
     pub opened: UnixMicros,
     /// The end of its last segment or gap, at least `opened`.
     pub last: UnixMicros,
+    /// For a standby, the latest time in its ledgers of the camera's other streams. Its takeover goes on there when it gives up this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_of_other_streams: Option<UnixMicros>,
     /// How the run ended, or `None` if it may write more entries.
     pub end: Option<RunEndReason>,
     /// Is it a run of the site's own recorder, rather than of a standby?

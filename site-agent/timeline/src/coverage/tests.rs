@@ -43,6 +43,7 @@ fn run(origin: u8, opened: i64, last: i64, ended: bool) -> RecorderRun {
         ledger,
         opened,
         last,
+        last_of_other_streams: None,
         end: ended.then_some(RunEndReason::Crashed),
         by_site: true,
         awaits_entries: false,
