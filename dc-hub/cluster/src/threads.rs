@@ -54,6 +54,11 @@ pub fn run_node<T>(quic_threads: u8, run: impl AsyncFnOnce(NodeThreads) -> T) ->
     Ok(main.block_on(run(threads)))
 }
 
+/// Gives a thread that a watching one has started the priority of the control log's.
+pub fn overtake_watching_threads() {
+    add_to_nice_value(-CONTROL_STEPS);
+}
+
 /// Runs `work` on other threads as if it ran here: it ends when it is dropped, and its panic is the caller's.
 pub async fn run_on<T: Send + 'static>(
     threads: &Handle,

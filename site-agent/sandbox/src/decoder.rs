@@ -9,7 +9,7 @@ use std::process::Stdio;
 
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use service::startup::landlock::LandlockObstacle;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 use crate::child;
 use crate::files::{FileRules, PATH};
@@ -56,6 +56,18 @@ pub fn ffmpeg_command(input_options: &[&str], cpu_seconds_max: u64) -> io::Resul
         .kill_on_drop(true);
     confine_decoder(&mut command, cpu_seconds_max)?;
     Ok(command)
+}
+
+/// Starts a decoder with the usual priority, from a thread that may have a higher one, as a standby's do.
+#[allow(unsafe_code)]
+pub fn spawn_with_usual_priority(command: &mut Command) -> io::Result<Child> {
+    let child = command.spawn()?;
+    // Only now, since this thread has had to wait for its exec.
+    if let Some(id) = child.id() {
+        // SAFETY: no memory is passed, and the id is the child's until it is waited for.
+        unsafe { libc::setpriority(libc::PRIO_PROCESS, id, 0) };
+    }
+    Ok(child)
 }
 
 #[allow(unsafe_code)]
@@ -112,6 +124,20 @@ pub(crate) mod tests {
         assert!(gaps.contains("SystemCallFilter") && !gaps.contains("network"), "{gaps}");
         forbid(&[libc::SYS_seccomp]);
         assert!(decoder_gaps().unwrap().contains("network"));
+    }
+
+    #[tokio::test]
+    async fn a_decoder_does_not_keep_the_priority_of_the_thread_that_starts_it() {
+        let nice_value = |of: &str| {
+            let stat = std::fs::read_to_string(format!("/proc/{of}/stat")).unwrap();
+            stat.rsplit(") ").next().unwrap().split(' ').nth(16).unwrap().parse::<i32>().unwrap()
+        };
+        service::priority::add_to_nice_value(-10 - nice_value("thread-self"));
+        // Only root may raise a priority.
+        if nice_value("thread-self") == -10 {
+            let child = spawn_with_usual_priority(Command::new("cat").stdin(Stdio::piped())).unwrap();
+            assert_eq!(nice_value(&child.id().unwrap().to_string()), 0);
+        }
     }
 
     #[tokio::test]

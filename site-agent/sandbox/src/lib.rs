@@ -20,6 +20,6 @@ mod calls {
 }
 
 pub use budget::{Limits, Usage};
-pub use decoder::{decoder_gaps, ffmpeg_command};
+pub use decoder::{decoder_gaps, ffmpeg_command, spawn_with_usual_priority};
 pub use files::{PATH, SYSTEM_FOLDERS, find_program};
 pub use module::{Confined, Pipes, Program, module_gaps, unread_bytes};

@@ -158,6 +158,8 @@ impl Quorum {
         ports.load.measure_quorum(runtime.handle());
         let (worker, node) = (node.workers.add("takeover decisions"), node.clone());
         let run = move || {
+            // After each stall the core has to judge all sites anew, which would bring about the next.
+            cluster::threads::overtake_watching_threads();
             let run = task::run(node, host, ports, (history, cameras, shown, sites));
             worker.run_blocking(|| runtime.block_on(run));
             ended.send_replace(true);

@@ -72,7 +72,7 @@ impl Piece {
         let mut command =
             sandbox::ffmpeg_command(&[&["-probesize", "32"], options].concat(), CPU_SECONDS_MAX)?;
         command.args((!with_sound).then_some("-an")).args(["-progress", "pipe:1", "-f", "null", "-"]);
-        let mut child = command.spawn()?;
+        let mut child = sandbox::spawn_with_usual_priority(&mut command)?;
         let (input, progress, errors) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let write = async {
             if let Some(mut input) = input {
