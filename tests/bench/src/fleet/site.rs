@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, watch};
 use wire::chain::ChainHead;
 use wire::proto::{hub_message, site_message};
 use wire::seal::SealingKey;
@@ -71,6 +71,8 @@ pub(crate) struct Site {
     endpoint: OnceCell<quinn::Endpoint>,
     /// Until when QUIC counts as working, for each node.
     quic_works_until: Mutex<BTreeMap<SocketAddr, Instant>>,
+    /// The index of the node that stores its footage. Only that node registers its cameras, so a session has to follow it.
+    pub(crate) keeper: watch::Sender<usize>,
 }
 
 /// The certificate in a site's folder.
@@ -98,7 +100,15 @@ impl Site {
             camera_server: None,
             endpoint: OnceCell::new(),
             quic_works_until: Mutex::default(),
+            keeper: watch::Sender::default(),
         })
+    }
+
+    pub(crate) fn handle_standing(&self, standing: &proto::Standing) -> anyhow::Result<()> {
+        if let Some(keeper) = standing.voters.iter().find(|voter| voter.node == standing.owner) {
+            self.keeper.send_replace(usize::try_from(keeper.id)? - 1);
+        }
+        Ok(())
     }
 
     pub(crate) fn with_standby(self, camera_server: SocketAddr) -> Self {
@@ -270,6 +280,7 @@ impl Site {
                                 }
                             }
                         }
+                        Some(hub_message::Kind::Standing(standing)) => self.handle_standing(&standing)?,
                         Some(hub_message::Kind::Refuse(refuse)) => bail!("refused: {}", refuse.detail),
                         _ => {}
                     }

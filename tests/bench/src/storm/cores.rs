@@ -5,6 +5,9 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 
+/// For [`pin`].
+pub(super) const BOTH: &str = "0-1";
+
 /// Real sites and cameras have processors of their own, so a busy hub must not make the simulated ones late. It needs root.
 pub(super) fn prefer_this_thread() -> anyhow::Result<()> {
     let thread = std::fs::read_link("/proc/thread-self")?;

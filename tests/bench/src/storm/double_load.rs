@@ -18,7 +18,6 @@ use crate::findings::{Aim, Findings};
 
 const NODES_CORE: &str = "0";
 const SITES_CORE: &str = "1";
-const BOTH_CORES: &str = "0-1";
 const TAKEOVER_MAX: Duration = Duration::from_secs(90);
 const FALSE_STARTS_MAX: f64 = 2.0;
 const FIRST_SITES: usize = 12;
@@ -116,7 +115,7 @@ pub(super) fn run(fleet: &mut Fleet<'_>, args: &Args, found: &mut Findings) -> a
     found.state("capacity_sites", capacity as f64, None);
     found.summarize("sites", json!(sites));
     // Joining takes minutes in an overloaded hub, and a site without a standby would be less of a load.
-    fleet.pin_nodes(BOTH_CORES)?;
+    fleet.pin_nodes(cores::BOTH)?;
     fleet.join_until(sites)?;
     found.note("standbys_after_the_last_join_s", fleet.await_standbys()?.as_secs_f64());
     fleet.pin_nodes(NODES_CORE)?;
@@ -142,7 +141,7 @@ pub(super) fn run(fleet: &mut Fleet<'_>, args: &Args, found: &mut Findings) -> a
 
     let deaths = args.deaths as usize;
     eprintln!("{deaths} recorders die in one second, and every second of them closes no connection");
-    let takeovers = fleet.end_recorders(deaths, Deaths::HalfSilent, TAKEOVER_MAX)?;
+    let takeovers = fleet.end_recorders((deaths, Deaths::HalfSilent), TAKEOVER_MAX, |_| Ok(()))?;
     let limit_s = TAKEOVER_MAX.as_secs_f64();
     found.at_most("decided_max_s", share(&takeovers, |one| one.decided_s, 1.0), limit_s);
     found.at_most("gap_max_s", share(&takeovers, |one| one.gap_s, 1.0), OVERLOADED_GAP_MAX_S);

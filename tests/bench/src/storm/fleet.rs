@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use serde::Serialize;
 use serde_json::{Value, json};
 use testbed::rig::{Daemon, eventually, wait_until};
@@ -26,13 +26,15 @@ const NO_STANDBY: &str = "NOT protected: the site has no standby";
 const JOINS_PER_S: u32 = 40;
 const PATIENCE: Duration = Duration::from_secs(180);
 /// A hub that stays overloaded waits up to five minutes for a silent recorder.
-const TAKEOVER_PATIENCE: Duration = Duration::from_secs(330);
+pub(super) const TAKEOVER_PATIENCE: Duration = Duration::from_secs(330);
 /// A status of thousands of sites is too much work to be asked for more often.
 const STATUS_PAUSE: Duration = Duration::from_secs(2);
 /// Every recorder dies so long after a fragment, which is the average. Chance would hide the differences between hubs.
 const DEATH_AFTER_FRAGMENT: Duration = Duration::from_millis(500);
 /// Nobody asks the hub anything for this long after recorders have died, so as not to slow it down.
 const UNDISTURBED: Duration = Duration::from_secs(6);
+/// No session outlives a longer cut, so none has to be told what is recorded during it.
+const ENDS_SESSIONS: Duration = Duration::from_secs(15);
 /// Until then, a status may still have what the cameras did while their lines were cut.
 const FIRST_ANSWERS: Duration = Duration::from_secs(6);
 
@@ -198,11 +200,22 @@ impl<'a> Fleet<'a> {
 
     /// Waits until a standby watches each camera, whether or not it has tried the camera's stream yet.
     pub(super) fn await_standbys(&self) -> anyhow::Result<Duration> {
-        wait_until("every site has a standby", PATIENCE, || {
+        let began = now();
+        eventually("every site has a standby", PATIENCE, || {
             std::thread::sleep(STATUS_PAUSE);
-            let watched =
-                self.node()?.get("/status")?["standby_cameras"].as_object().map_or(0, |all| all.len());
-            Ok(watched == self.sites.len() * self.cameras_each)
+            let status = self.node()?.get("/status")?;
+            let lacks = |site: &&str| {
+                let camera = |number| &status["standby_cameras"][format!("{site}/camera-{number}")];
+                (1..=self.cameras_each).map(camera).any(Value::is_null)
+            };
+            let lacking = Vec::from_iter(self.site_names().filter(lacks));
+            let Some(first) = lacking.first() else { return Ok(began.elapsed()) };
+            let why = self.node()?.get(&format!("/sites/{first}/why"))?;
+            bail!(
+                "{} have none. The problems are {}, and of {first} the hub says {why}",
+                lacking.len(),
+                status["problems"]
+            )
         })
     }
 
@@ -262,15 +275,16 @@ impl<'a> Fleet<'a> {
 
     /// Kills the recorders of the next `count` sites within a second.
     pub(super) fn kill(&mut self, count: usize) -> anyhow::Result<Vec<Takeover>> {
-        self.end_recorders(count, Deaths::Killed, TAKEOVER_PATIENCE)
+        self.end_recorders((count, Deaths::Killed), TAKEOVER_PATIENCE, |_| Ok(()))
     }
 
     /// Ends the recorders of the next `count` sites within a second, and waits for each site's standby to record.
+    /// `once_decided` is called when all have lost their authority, before the nodes are asked about each.
     pub(super) fn end_recorders(
         &mut self,
-        count: usize,
-        deaths: Deaths,
+        (count, deaths): (usize, Deaths),
         patience: Duration,
+        once_decided: impl FnOnce(&Self) -> anyhow::Result<()>,
     ) -> anyhow::Result<Vec<Takeover>> {
         let doomed =
             self.sites.get(self.living_from..self.living_from + count).context("too few sites are left")?;
@@ -292,6 +306,15 @@ impl<'a> Fleet<'a> {
         let times =
             self.runtime.block_on(futures::future::try_join_all(doomed.iter().enumerate().map(death)))?;
         std::thread::sleep(UNDISTURBED);
+        eventually("all dead recorders have lost their authority", patience, || {
+            let waiting = count - self.moved(doomed.iter().map(|(site, _)| &**site))?;
+            if waiting > 0 {
+                std::thread::sleep(STATUS_PAUSE);
+            }
+            ensure!(waiting == 0, "{waiting} still have it");
+            Ok(())
+        })?;
+        once_decided(self)?;
         let takeover = |((site, _), (durable, died)): (&(Arc<LightSite>, _), _)| {
             let what = format!("a standby records {}", site.site.id);
             eventually(&what, patience, || self.takeover_of(site, durable, died))
@@ -331,14 +354,21 @@ impl<'a> Fleet<'a> {
         let sites: Vec<_> = self.sites[self.living_from..].iter().map(|(site, _)| site.clone()).collect();
         self.camera_runtime.spawn(async move { std::thread::sleep(length) });
         let cut = self.runtime.spawn(async move {
-            std::thread::sleep(length);
+            let until = now() + length;
+            // If the sites made up for the whole cut at its end, their one thread would send no heartbeat for seconds.
+            while length > ENDS_SESSIONS && now() + BEAT < until {
+                let mut recordings = sites.iter().flat_map(|site| &site.recordings);
+                recordings.try_for_each(|recording| recording.lock().catch_up(None))?;
+                std::thread::sleep(BEAT);
+            }
+            std::thread::sleep(until.saturating_duration_since(now()));
             for site in sites {
                 let segments = site.first().segments_due();
                 *site.catching_up.lock() = CatchUp { segments, ..CatchUp::default() };
             }
-            now()
+            Ok(now())
         });
-        Ok(self.runtime.block_on(cut)?)
+        self.runtime.block_on(cut)?
     }
 
     /// Adds what the next status says. A node that is too busy to answer says nothing false.
@@ -373,11 +403,16 @@ impl<'a> Fleet<'a> {
 
     /// The living sites whose authority has ever moved.
     pub(super) fn false_takeovers(&self) -> anyhow::Result<usize> {
+        self.moved(self.living())
+    }
+
+    /// How many of these sites' authority has ever moved.
+    fn moved<'s>(&self, sites: impl Iterator<Item = &'s LightSite>) -> anyhow::Result<usize> {
         let state = self.node()?.get("/control/export")?["state"].take();
         let moves = |site: &LightSite| {
             state["sites"][site.site.id.as_str()]["epoch"]["n"].as_u64().context("its epoch")
         };
-        let moves = self.living().map(moves).collect::<anyhow::Result<Vec<_>>>()?;
+        let moves = sites.map(moves).collect::<anyhow::Result<Vec<_>>>()?;
         Ok(moves.into_iter().filter(|moves| *moves > 0).count())
     }
 }

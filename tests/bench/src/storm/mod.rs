@@ -22,7 +22,7 @@ use crate::cpu::{MachineTicks, Snapshot, memory_mb};
 use crate::findings::Findings;
 use crate::loopback::{Installation, LoopbackPlan};
 use crate::series::quantile;
-use fleet::{Fleet, Said, Takeover};
+use fleet::{Deaths, Fleet, Said, TAKEOVER_PATIENCE, Takeover};
 
 const NODES: usize = 3;
 /// The sites of the small hub, and the recorders that die one by one in each hub.
@@ -207,7 +207,9 @@ fn overload(fleet: &mut Fleet<'_>, args: &Args, found: &mut Findings) -> anyhow:
     }
     judge_return(fleet, &said, found)?;
     eprintln!("{} recorders die in one second", args.deaths);
-    let takeovers = fleet.kill(args.deaths as usize)?;
+    // On one core, the questions about each takeover would take ten seconds each.
+    let unpin = |fleet: &Fleet<'_>| fleet.pin_nodes(cores::BOTH);
+    let takeovers = fleet.end_recorders((args.deaths as usize, Deaths::Killed), TAKEOVER_PATIENCE, unpin)?;
     found.at_most("gap_max_s", share(&takeovers, |one| one.gap_s, 1.0), OVERLOADED_GAP_MAX_S);
     found.note("many_decided_p99_s", share(&takeovers, |one| one.decided_s, 0.99));
     found.at_most("false_takeovers_in_all", fleet.false_takeovers()? as f64, 0.0);

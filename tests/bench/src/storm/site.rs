@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 use futures::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
-use tokio::sync::{SetOnce, watch};
+use tokio::sync::SetOnce;
 use wire::dial::ReconnectBackoff;
 use wire::proto::{hub_message, site_message};
 use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
@@ -28,8 +28,6 @@ pub(super) struct LightSite {
     /// One for each camera. Their fragments are spread over the second.
     pub(super) recordings: Vec<Mutex<Recording>>,
     pub(super) catching_up: Mutex<CatchUp>,
-    /// Its place among the nodes.
-    keeper: watch::Sender<usize>,
     frozen: SetOnce<()>,
 }
 
@@ -66,13 +64,8 @@ impl LightSite {
         let begin =
             |(at, ledger)| Recording::begin(&site.id, ledger, number + at, step * at, kbit).map(Mutex::new);
         let recordings = (0..).zip(ledgers).map(begin).collect::<anyhow::Result<_>>()?;
-        Ok(Self {
-            site,
-            recordings,
-            catching_up: Mutex::default(),
-            keeper: watch::Sender::new(number as usize % nodes),
-            frozen: SetOnce::new(),
-        })
+        site.keeper.send_replace(number as usize % nodes);
+        Ok(Self { site, recordings, catching_up: Mutex::default(), frozen: SetOnce::new() })
     }
 
     /// Gaps and catching up are measured at this camera.
@@ -118,7 +111,8 @@ impl LightSite {
     }
 
     async fn over_quic(&self, at: usize, node: &Hub) {
-        let (mut keeper, mut backoff) = (self.keeper.subscribe(), ReconnectBackoff::new(wire::clock::now()));
+        let (mut keeper, mut backoff) =
+            (self.site.keeper.subscribe(), ReconnectBackoff::new(wire::clock::now()));
         loop {
             let is_keeper = *keeper.borrow_and_update() == at;
             let connection = then_pause(&mut backoff, async {
@@ -181,10 +175,7 @@ impl LightSite {
                 }
             };
             if let Some(hub_message::Kind::Welcome(welcome)) = &message.kind {
-                let standing = welcome.standing.clone().unwrap_or_default();
-                if let Some(keeper) = standing.voters.iter().find(|voter| voter.node == standing.owner) {
-                    self.keeper.send_replace(usize::try_from(keeper.id)? - 1);
-                }
+                self.site.handle_standing(&welcome.standing.clone().unwrap_or_default())?;
                 let _ = sealing_key.set(welcome.sealing_key.clone());
             }
             session.handle_message(message, &|ledger, next| self.recording(ledger).head_before(next))?;
