@@ -179,7 +179,10 @@ fn a_takeover_explains_a_stream_for_as_long_as_its_standby_records_the_camera() 
             record(&archive, ledger, number);
         });
     }
-    let found = read(&archive, Viewpoint::Vault { late: Some("the site is not connected".to_owned()) });
+    let viewpoint = Viewpoint::Vault { late: Some("the site is not connected".to_owned()) };
+    let context = TimelineContext { viewpoint, now: UnixMicros(1000 * S), ..TimelineContext::default() };
+    let range = TimeRange::from_micros(0, 60 * S);
+    let found = timeline(&archive, &NoUnfinishedSegments, (&site(), &main.stream), range, context).unwrap();
     assert_eq!(
         [5, 20, 33, 35].map(|second| state_at(&found, second).0),
         ["host_down", "host_down", "host_down", "pending"]

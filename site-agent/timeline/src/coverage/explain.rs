@@ -99,8 +99,7 @@ impl<'a> GapExplainer<'a> {
         let own = self.known.runs.iter().filter(|run| run.by_site && run.opened <= at);
         let own = own.max_by_key(|run| run.opened).filter(|run| run.end.is_none() && run.last <= at);
         let Some(own) = own else { return false };
-        let goes_on = |run: &RecorderRun| Some(at) < run.last_of_other_streams.max(Some(run.last));
-        let mut standbys = self.known.runs.iter().filter(|run| !run.by_site && goes_on(run));
+        let mut standbys = self.known.runs.iter().filter(|run| !run.by_site && at < run.takeover_end());
         standbys.any(|run| (own.last..own.last + TAKEOVER_WITHIN).contains(&run.opened))
     }
 

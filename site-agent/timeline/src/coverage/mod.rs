@@ -244,6 +244,13 @@ pub struct RecorderRun {
     pub stop_note: Option<String>,
 }
 
+impl RecorderRun {
+    /// Until when a standby is known to have stood in for the camera, in whichever stream.
+    fn takeover_end(&self) -> UnixMicros {
+        self.last.max(self.last_of_other_streams.unwrap_or(self.last))
+    }
+}
+
 /// How a run ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunEndReason {

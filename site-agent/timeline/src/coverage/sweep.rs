@@ -113,7 +113,7 @@ fn change_points(
     candidates: &[Candidate<'_>],
     range: TimeRange,
 ) -> BTreeSet<UnixMicros> {
-    let runs = known.runs.iter().flat_map(|run| [run.opened, run.last]);
+    let runs = known.runs.iter().flat_map(|run| [run.opened, run.last, run.takeover_end()]);
     let mut points: BTreeSet<_> = candidates
         .iter()
         .flat_map(|candidate| [candidate.start, candidate.end])
