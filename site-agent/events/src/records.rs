@@ -16,7 +16,8 @@ pub fn records_of(
     end: UnixMicros,
 ) -> Vec<EventRecord> {
     let (from_us, to_us, cells) = (start, end.max(start), Vec::new());
-    split(EventRecord { id, source, start_us: start, from_us, to_us, open: false, details, cells })
+    let (open, follows_standby) = (false, false);
+    split(EventRecord { id, source, start_us: start, from_us, to_us, open, follows_standby, details, cells })
 }
 
 /// Cells beyond the end count for the last second.

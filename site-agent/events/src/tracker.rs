@@ -17,6 +17,8 @@ const KEY_BYTES_MAX: usize = 256;
 const PAST_MAX: Duration = Duration::from_secs(3600);
 const FUTURE_MAX: Duration = Duration::from_secs(60);
 const MINUTE: Duration = Duration::from_secs(60);
+/// Longer than any distance at which a search takes the events of two machines for the same.
+const JUST_AFTER: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Observation {
@@ -43,6 +45,8 @@ pub struct Tracker {
     open: BTreeMap<String, OpenEvent>,
     /// When each of the events of the last minute began.
     begun: VecDeque<Instant>,
+    /// From when the detector has last gone on from a standby's.
+    after_standby: Option<UnixMicros>,
 }
 
 struct OpenEvent {
@@ -56,7 +60,12 @@ struct OpenEvent {
 impl Tracker {
     /// Ids count up from `seed`, which has to be random: other recorders of the camera choose ids too.
     pub fn new(source: EventSource, seed: u64) -> Self {
-        Self { source, next_id: seed, open: BTreeMap::new(), begun: VecDeque::new() }
+        Self { source, next_id: seed, open: BTreeMap::new(), begun: VecDeque::new(), after_standby: None }
+    }
+
+    /// A standby's detector has seen the video before this time, and none of it from then on.
+    pub fn follow_standby(&mut self, from: UnixMicros) {
+        self.after_standby = Some(from);
     }
 
     /// The records to write now, or why it is refused. The end of an open event is never refused for a limit.
@@ -144,8 +153,10 @@ impl Tracker {
         self.begun.extend(std::iter::repeat_n(now.instant, cost));
         let id = EventId(self.next_id);
         self.next_id = self.next_id.wrapping_add(1);
-        let pending =
+        let mut pending =
             records_of(id, self.source.clone(), seen.details.clone(), seen.from, seen.from).remove(0);
+        pending.follows_standby =
+            self.after_standby.is_some_and(|from| (from..from + JUST_AFTER).contains(&seen.from));
         pending.check()?;
         let mut event =
             OpenEvent { pending, observed_to: seen.from, observed: now.instant, written: now.instant };

@@ -8,7 +8,7 @@ use archive::{Archive, ArchiveChange};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use wire::proto::entry::Kind;
-use wire::{LedgerId, clock};
+use wire::{LedgerId, UnixMicros, clock};
 
 use crate::tracker::{Now, Observation, Tracker};
 
@@ -65,6 +65,11 @@ impl EventWriter {
             self.shared.wake.notify_one();
         }
         Ok(())
+    }
+
+    /// As [`Tracker::follow_standby`].
+    pub fn follow_standby(&self, from: UnixMicros) {
+        self.shared.state.lock().tracker.follow_standby(from);
     }
 
     /// As in [`api::events::DetectorStatus`].

@@ -11,7 +11,7 @@ use wire::{SiteId, UnixMicros};
 use crate::feed::Fragment;
 
 /// How far apart two machines may see the same keyframe.
-const SAME_KEYFRAME: Duration = Duration::from_millis(300);
+pub(crate) const SAME_KEYFRAME: Duration = Duration::from_millis(300);
 /// Of the video that is kept for a module that waits.
 const KEPT_BYTES_MAX: usize = 32 << 20;
 
@@ -54,13 +54,15 @@ impl KeptVideo {
         }
     }
 
+    /// Whether the keyframe at which the standby has stopped is here, or can no longer come.
+    pub(crate) fn reaches(&self, watched_until: UnixMicros) -> bool {
+        let is_same = |kept: &Fragment| kept.is_key() && watched_until <= kept.start + SAME_KEYFRAME;
+        self.0.iter().any(|kept| is_same(kept) || kept.end() > watched_until + SAME_KEYFRAME)
+    }
+
     /// From the keyframe at which the standby has stopped. If it watched another stream, from the last one before.
     pub(crate) fn after(mut self, watched_until: Option<UnixMicros>) -> VecDeque<Fragment> {
         let Some(until) = watched_until else { return self.0 };
-        let has_begun = self.0.back().is_some_and(|last| until <= last.start + SAME_KEYFRAME);
-        if !has_begun {
-            return VecDeque::new();
-        }
         let first = self.0.iter().rposition(|kept| kept.is_key() && kept.start <= until + SAME_KEYFRAME);
         self.0.split_off(first.unwrap_or(0))
     }
@@ -84,6 +86,19 @@ mod tests {
             [Some(at(8)); 3]
         );
         assert_eq!([None, Some(at(1))].map(first), [Some(at(4)); 2]);
-        assert_eq!(first(Some(at(12))), None, "that keyframe is still to come");
+    }
+
+    #[test]
+    fn a_short_fragment_just_before_that_keyframe_is_not_taken_for_it() {
+        let mut kept = KeptVideo::default();
+        (4..8).for_each(|second| kept.push(fragment(second)));
+        let mut short = Fragment { start: at(8) - Duration::from_millis(100), ..fragment(7) };
+        short.samples[0].duration = 9000;
+        kept.push(short);
+        assert!(!kept.reaches(at(8)), "that keyframe is still to come");
+        assert!(kept.reaches(at(7)), "the standby has watched another stream");
+        kept.push(fragment(8));
+        assert!(kept.reaches(at(8)));
+        assert_eq!(kept.after(Some(at(8)))[0].start, at(8));
     }
 }

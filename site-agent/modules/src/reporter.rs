@@ -62,6 +62,10 @@ impl Reporter {
         }
     }
 
+    pub(crate) fn follow_standby(&self, from: UnixMicros) {
+        self.writer.follow_standby(from);
+    }
+
     pub(crate) fn refuse(&mut self, why: &str) {
         self.figures.lock().refused_lines += 1;
         self.health.complain(format!("a line of it was refused: {why}"), clock::now());

@@ -15,7 +15,7 @@ use crate::feed::Fragment;
 use crate::health::Activity;
 use crate::host::ModuleHost;
 use crate::process::{Launch, Process, last_line};
-use crate::relief::KeptVideo;
+use crate::relief::{KeptVideo, SAME_KEYFRAME};
 use crate::reporter::Reporter;
 use crate::settings::{MOTION, Module};
 use crate::source::Source;
@@ -163,7 +163,19 @@ impl Supervisor {
                 fragment = self.source.next() => kept.push(fragment),
             }
         }
-        let mut unseen = kept.after(relief.watched_until(&self.context.site, camera));
+        // A standby whose clock is ahead must not keep the module waiting.
+        let latest = clock::wall() + SAME_KEYFRAME;
+        let watched_until = relief.watched_until(&self.context.site, camera).map(|until| until.min(latest));
+        if let Some(until) = watched_until {
+            self.reporter.follow_standby(until - SAME_KEYFRAME);
+            while !kept.reaches(until) {
+                tokio::select! {
+                    _ = self.stop.changed() => return None,
+                    fragment = self.source.next() => kept.push(fragment),
+                }
+            }
+        }
+        let mut unseen = kept.after(watched_until);
         unseen.append(&mut self.source.unused);
         self.source.unused = unseen;
         Some(())

@@ -246,6 +246,7 @@ fn event(number: u64, start: UnixMicros, random: &mut Xoshiro256PlusPlus) -> Eve
         from_us: start,
         to_us,
         open: false,
+        follows_standby: false,
         details,
         cells,
     }

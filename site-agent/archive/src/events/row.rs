@@ -18,6 +18,7 @@ const AREA: u8 = 8;
 const LABEL: u8 = 16;
 const TEXT: u8 = 32;
 const BY_STANDBY: u8 = 64;
+const FOLLOWS_STANDBY: u8 = 128;
 
 /// All records of an event, folded.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -27,6 +28,8 @@ pub(crate) struct EventRow<'a> {
     pub(crate) end: UnixMicros,
     pub(crate) open: bool,
     pub(crate) by_standby: bool,
+    /// As in [`EventRecord`].
+    pub(crate) follows_standby: bool,
     /// The cells of all of its seconds, if a record has any.
     pub(crate) moved: Option<Cells>,
     pub(crate) score: Option<f32>,
@@ -47,6 +50,7 @@ impl<'a> EventRow<'a> {
             end: record.to_us,
             open: record.open,
             by_standby: false,
+            follows_standby: record.follows_standby,
             moved: record.cells.iter().copied().reduce(Cells::union),
             score: *score,
             area: *area,
@@ -94,6 +98,7 @@ impl<'a> EventRow<'a> {
         let flags = [
             (OPEN, self.open),
             (BY_STANDBY, self.by_standby),
+            (FOLLOWS_STANDBY, self.follows_standby),
             (MOVED, self.moved.is_some()),
             (SCORE, self.score.is_some()),
             (AREA, self.area.is_some()),
@@ -124,6 +129,7 @@ impl<'a> EventRow<'a> {
             end: UnixMicros(i64::from_be_bytes(rest.take()?)),
             open: flags & OPEN != 0,
             by_standby: flags & BY_STANDBY != 0,
+            follows_standby: flags & FOLLOWS_STANDBY != 0,
             moved: if flags & MOVED != 0 { Some(rest.cells()?) } else { None },
             score: if flags & SCORE != 0 { Some(rest.float()?) } else { None },
             area: if flags & AREA != 0 { Some(rest.area()?) } else { None },

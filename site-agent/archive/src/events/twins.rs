@@ -6,7 +6,7 @@ use wire::UnixMicros;
 
 use super::row::EventRow;
 
-/// How far apart two machines may see the same picture. Less than the pause when a module changes machines.
+/// How far apart two machines may see the same picture.
 const SAME_PICTURE: Duration = Duration::from_millis(300);
 /// Detectors on two machines don't count their seconds from the same moment.
 const SAME_SECOND: Duration = Duration::from_millis(1500);
@@ -19,9 +19,10 @@ impl EventRow<'_> {
 
     /// Only if the site's event covers the whole time, so that nothing is hidden that only the standby has seen.
     pub(crate) fn is_twin_of(&self, site: &EventRow<'_>) -> bool {
+        let start_slack = if site.follows_standby { Duration::ZERO } else { self.slack() };
         !site.by_standby
             && (site.source, site.kind, site.label) == (self.source, self.kind, self.label)
-            && site.start <= self.start + self.slack()
+            && site.start <= self.start + start_slack
             && self.end <= site.end + self.slack()
     }
 
@@ -46,6 +47,7 @@ mod tests {
             end: UnixMicros(end_ms * 1000),
             open: false,
             by_standby,
+            follows_standby: false,
             moved: None,
             score: None,
             area: None,
@@ -69,5 +71,14 @@ mod tests {
             [site, EventRow { source: "api:till", ..standby }].map(|row| row.twins_start_by()),
             [None; 2]
         );
+    }
+
+    #[test]
+    fn the_first_event_after_a_hand_back_hides_none_from_before_it() {
+        let first = EventRow { follows_standby: true, ..row(false, (5000, 5000)) };
+        let stored = first.encode();
+        let first = EventRow::decode(first.start, first.id, &stored).unwrap();
+        assert!(!row(true, (4900, 4900)).is_twin_of(&first));
+        assert!(row(true, (5100, 5100)).is_twin_of(&first), "both have watched that time");
     }
 }

@@ -131,6 +131,7 @@ pub fn event(id: u64, kind: &str, seconds: std::ops::Range<i64>) -> EventRecord 
         from_us,
         to_us,
         open: false,
+        follows_standby: false,
         details: EventDetails { kind: kind.to_owned(), ..EventDetails::default() },
         cells: Vec::new(),
     }

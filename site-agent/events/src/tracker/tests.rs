@@ -92,3 +92,12 @@ fn wrong_times_are_refused_and_a_clock_step_is_no_event() {
     let records = tracker.observe(seen("a", later, later, true), stepped).unwrap();
     assert_eq!(stretches(&records), [(1, 1, false), (later, later, true)]);
 }
+
+#[test]
+fn only_the_events_just_after_a_standbys_last_picture_say_that_they_follow_it() {
+    let (mut tracker, now) = tracker();
+    tracker.follow_standby(at(10));
+    let follows =
+        |second| tracker.observe(seen("", second, second, false), now(20)).unwrap()[0].follows_standby;
+    assert_eq!([9, 10, 11, 12].map(follows), [false, true, true, false]);
+}

@@ -37,6 +37,7 @@ fn add_event(archive: &Archive, kind: &str, second: u64) -> EventRecord {
         from_us: at(second),
         to_us: at(second + 1),
         open: false,
+        follows_standby: false,
         details: EventDetails { kind: kind.to_owned(), ..EventDetails::default() },
         cells: Vec::new(),
     };

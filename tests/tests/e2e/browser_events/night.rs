@@ -82,6 +82,7 @@ fn movement(start: UnixMicros) -> EventRecord {
         from_us: start,
         to_us: UnixMicros(start.0 + MOVING_S * SECOND),
         open: false,
+        follows_standby: false,
         details: EventDetails { kind: kinds::MOTION.to_owned(), area, ..EventDetails::default() },
         cells,
     }

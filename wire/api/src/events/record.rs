@@ -176,6 +176,9 @@ pub struct EventRecord {
     /// Another record is expected.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub open: bool,
+    /// The event began just after its module had gone on from a standby's, so it is none of the standby's earlier events.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_standby: bool,
     #[serde(flatten)]
     pub details: EventDetails,
     /// What has moved in each second from `from_us` on.
