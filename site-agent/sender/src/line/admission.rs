@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 
 use wire::{LedgerId, SegmentNumber, UnixMicros};
 
+use super::stream_meter::StreamMeter;
+
 /// The share of the line that live streams may take. The rest lets them catch up after a keyframe or a loss.
 const LIVE_SHARE: f64 = 0.95;
 /// A stream that isn't live yet needs this much more room than its rate, so that it doesn't come and go.
 const NEWCOMER_MARGIN: f64 = 1.05;
-/// A stream's rate is its mean over about this many seconds.
-const RATE_PERIOD_S: f64 = 30.0;
 /// A stream without a part for this long has ended.
 const ENDED_AFTER: Duration = Duration::from_secs(15);
 
@@ -82,9 +82,7 @@ struct Stream {
     latest: RecordedPart,
     /// When the latest part was observed.
     last_part_at: Instant,
-    /// The recent bytes and the time that they cover. Both fade at the same pace.
-    bytes: f64,
-    seconds: f64,
+    meter: StreamMeter,
     /// The stream's policy lets its open segment go live.
     is_offered: bool,
     /// The latest segment that was admitted or refused.
@@ -98,7 +96,7 @@ struct Stream {
 
 impl Stream {
     fn rate(&self) -> f64 {
-        self.bytes / self.seconds.max(1.0)
+        self.meter.rate()
     }
 
     /// Returns the rate that must be free for this stream to be chosen, which includes a margin unless it is live already.
@@ -123,8 +121,7 @@ impl Admission {
         let stream = self.streams.entry(ledger.clone()).or_insert(Stream {
             latest: part,
             last_part_at: now,
-            bytes: 0.0,
-            seconds: 0.0,
+            meter: StreamMeter::default(),
             is_offered: false,
             decided: None,
             next_part: None,
@@ -133,10 +130,10 @@ impl Admission {
         });
         // A pause, or a step of the clock, says nothing about the rate.
         if (stream.latest.end..stream.latest.end + ENDED_AFTER).contains(&part.end) {
-            let length = part.end.since(stream.latest.end).as_secs_f64();
-            let decay = (-length / RATE_PERIOD_S).exp();
-            stream.bytes = stream.bytes * decay + part.bytes as f64;
-            stream.seconds = stream.seconds * decay + length;
+            stream.meter.add(part.bytes, part.end.since(stream.latest.end));
+        }
+        if part.number == 0 && !part.continues {
+            stream.meter.begin_segment();
         }
         stream.is_offered &= part.number > 0;
         stream.latest = part;

@@ -1,11 +1,12 @@
-//! What a sender knows about its line: `meter` has the line's rate, `admission` chooses the segments that go live, and `reports` says
-//! what the status shows of both.
+//! What a sender knows about its line: `meter` has the line's rate, `stream_meter` that of a stream, `admission` chooses the
+//! segments that go live, and `reports` says what the status shows.
 //!
 //! `docs/design/thin-lines.md` has the reasons.
 
 mod admission;
 mod meter;
 mod reports;
+mod stream_meter;
 #[cfg(test)]
 mod tests;
 

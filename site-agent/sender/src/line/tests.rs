@@ -169,3 +169,16 @@ fn a_stream_joins_a_thin_line_only_at_a_keyframe() {
     shop.lacks_keyframes = false;
     assert_eq!(shop.mains().len(), 2);
 }
+
+#[test]
+fn all_sub_streams_are_live_again_soon_after_a_shower() {
+    let mut shop = Shop::new(BOTH, 94.0);
+    shop.streams.iter_mut().for_each(|(_, rate)| *rate *= 10);
+    shop.run(60);
+    assert_eq!(shop.fit(), [8, 2, 0]);
+    shop.streams.iter_mut().for_each(|(_, rate)| *rate /= 10);
+    // One segment may end with the rain, the next shows the rate, and the third is admitted.
+    shop.run(25);
+    let sent = shop.run(10);
+    assert_eq!(sent.iter().filter(|(name, seconds)| name.ends_with("/sub") && **seconds == 10).count(), 8);
+}
