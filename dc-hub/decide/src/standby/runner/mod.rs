@@ -162,6 +162,8 @@ impl StandbyRunner {
             && !self.may_start_ahead
             && state.backup_prober(&self.site) == Some(&self.host);
         self.is_suspect = site.is_some_and(|site| site.authority == AuthorityState::Suspect);
+        let round = site.and_then(|site| site.round.as_ref().filter(|round| round.holder == site.spec.home));
+        self.head_start.set_vote(round.is_some_and(|round| !round.silent.is_empty()));
         if let Some(site) = site {
             if self.config != site.config_version() {
                 self.config = site.config_version();

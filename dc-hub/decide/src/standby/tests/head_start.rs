@@ -170,6 +170,60 @@ fn a_late_host_makes_two_false_starts_and_leaves_the_site_its_allowance() {
 }
 
 #[test]
+fn a_closed_connection_begins_it_however_long_the_silence_and_whatever_silences_have_cost() {
+    let cut = CameraProbeResults { age: secs(60), ..answers(1, hub(1)) };
+    let mut unheard = Hub::heard(Log::fleet(1));
+    assert_eq!((unheard.review_with(secs(30), &cut), unheard.runner.head_start_due()), (None, None));
+
+    let mut used_up = Hub::heard(Log::fleet(1));
+    assert_eq!(
+        (used_up.review(secs(1)), used_up.review(secs(20))),
+        (both(), Some(StandbyAction::DropHeadStart))
+    );
+    used_up.beat();
+    assert_eq!(used_up.review(secs(1)), None);
+
+    for mut hub in [unheard, used_up] {
+        hub.runner.handle_connection_closed();
+        assert_eq!(
+            (hub.review(secs(10)), hub.review(secs(20))),
+            (both(), Some(StandbyAction::DropHeadStart))
+        );
+        hub.runner.handle_connection_closed();
+        assert_eq!(hub.review(secs(1)), None, "one closure gets one head start");
+    }
+}
+
+#[test]
+fn closed_connections_have_an_allowance_too() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    let false_start = |_: &u32| {
+        hub.runner.handle_connection_closed();
+        let began = hub.review(ms(1)).is_some();
+        hub.beat();
+        began
+    };
+    assert_eq!((0..20).filter(false_start).count(), 12);
+}
+
+#[test]
+fn a_host_that_distrusts_its_own_hearing_believes_another_nodes_vote() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    for _ in 0..2 {
+        assert!(hub.be_late_for(secs(14)).is_some());
+        hub.beat();
+    }
+    assert_eq!(hub.be_late_for(secs(4)), None);
+    let round = hub.round();
+    assert_eq!(hub.be_late_for(secs(4)), None, "a question is no vote");
+    hub.must(ControlCommand::VoteSilent { site: site(1), round, voter: NodeId(2), quiet: quiet() });
+    let cut = CameraProbeResults { age: secs(60), ..answers(1, super::hub(1)) };
+    assert_eq!((hub.review_with(ms(1), &cut), hub.review(ms(1))), (None, both()));
+    hub.beat();
+    assert_eq!(hub.review(ms(500)), None, "it hears the recorder itself");
+}
+
+#[test]
 fn a_late_host_counts_the_false_starts_of_the_last_ten_minutes_before_it_was_late() {
     for (calm, expected) in [(secs(13), 1), (secs(601), 2)] {
         let mut hub = Hub::heard(Log::fleet(1));
