@@ -9,7 +9,7 @@ use archive::live::LiveSegments;
 use events::{Detectors, EventWriter};
 use sandbox::{Limits, Program};
 use tokio::sync::watch;
-use wire::{LedgerId, SiteId, clock};
+use wire::{LedgerId, SiteId, UnixMicros, clock};
 
 use crate::feed::Fragment;
 use crate::health::Activity;
@@ -60,6 +60,8 @@ struct Supervisor {
     source: Source,
     claim: Claim,
     reporter: Reporter,
+    /// The standby's last picture from which it has gone on already.
+    followed: Option<UnixMicros>,
 }
 
 enum Ending {
@@ -83,6 +85,7 @@ pub(crate) async fn supervise(context: RunContext, job: Job, detectors: Detector
         source: Source::new(live, &site, job.ledger.clone()),
         claim: host.states().claim(key.clone(), is_standby.then(clock::wall)),
         reporter: Reporter::new(writer, source, detectors, host.metrics.add(key)),
+        followed: None,
         context,
         job,
         stop,
@@ -112,7 +115,8 @@ impl Supervisor {
                 Some(first) => first,
                 None => self.keyframe().await?,
             };
-            if self.is_held() {
+            // A standby may have handed back before the first fragment was complete.
+            if self.is_held() || self.watched_by_standby() != self.followed {
                 self.wait_for_standby(first).await?;
                 continue;
             }
@@ -150,6 +154,11 @@ impl Supervisor {
             && self.context.host.relief().held().borrow().contains(self.job.ledger.stream.camera())
     }
 
+    fn watched_by_standby(&self) -> Option<UnixMicros> {
+        let RunContext { host, site, is_standby, .. } = &self.context;
+        host.relief().watched_until(site, self.job.ledger.stream.camera()).filter(|_| !is_standby)
+    }
+
     /// Likewise. What the standby hasn't seen of the video in the meantime goes back to the source.
     async fn wait_for_standby(&mut self, first: Fragment) -> Option<()> {
         let (relief, camera) = (self.context.host.relief(), self.job.ledger.stream.camera());
@@ -165,7 +174,8 @@ impl Supervisor {
         }
         // A standby whose clock is ahead must not keep the module waiting.
         let latest = clock::wall() + SAME_KEYFRAME;
-        let watched_until = relief.watched_until(&self.context.site, camera).map(|until| until.min(latest));
+        self.followed = self.watched_by_standby();
+        let watched_until = self.followed.map(|until| until.min(latest));
         if let Some(until) = watched_until {
             self.reporter.follow_standby(until - SAME_KEYFRAME);
             while !kept.reaches(until) {

@@ -11,6 +11,7 @@ use wire::{OriginId, SiteId, clock};
 
 use super::*;
 use crate::feed::tests::fragment;
+use crate::relief::SAME_KEYFRAME;
 use crate::{ModuleHost, ModuleState};
 
 const FRAME: Duration = Duration::from_millis(100);
@@ -218,4 +219,13 @@ async fn a_standby_says_how_far_its_module_has_watched_although_no_keyframe_foll
     modules.stop().await;
     let watched = context.host.relief().watched_until(&context.site, "door").unwrap().since(began);
     assert!((3 * FRAME..=frames * FRAME).contains(&watched), "{watched:?} of {frames} frames");
+}
+
+#[tokio::test]
+async fn a_module_goes_on_from_a_standby_that_has_handed_back_before_the_first_fragment() {
+    let mut bench = Bench::new(vec![counter()]).await;
+    bench.context.host.relief().set_watched_until(&bench.context.site, "door", bench.began + 8 * FRAME);
+    bench.play_until(|bench| !bench.texts("frame").is_empty()).await;
+    let first = bench.records.iter().find(|record| record.details.kind == "frame").unwrap();
+    assert!(first.start_us >= bench.began + 8 * FRAME - SAME_KEYFRAME && first.follows_standby, "{first:?}");
 }
