@@ -28,7 +28,8 @@ const LENGTH_MAX: Duration = Duration::from_secs(20);
 const LATE_LENGTH_MAX: Duration = Duration::from_secs(300).saturating_add(LENGTH_MAX);
 const HOUR: Duration = Duration::from_secs(3600);
 const FALSE_STARTS_PER_HOUR_MAX: usize = 12;
-/// With one more of [`LENGTH_MAX`], that is less than 1 % of an hour. At a late node it can be 9 %.
+/// With one more of [`LENGTH_MAX`], that is less than 1 % of an hour for mere silences, and as much again for better reasons. At a
+/// late node one can last 9 %.
 const FALSE_TIME_PER_HOUR_MAX: Duration = Duration::from_secs(15);
 /// A late host's false starts are its own, and don't count against the limits above. After this many within
 /// [`EXCUSED_PERIOD`], it begins none for a mere silence. Those from before it was late count here too, since a
