@@ -331,7 +331,10 @@ impl QuorumNode {
             leader.evaluate(now, (name, site), state, &self.watch, &mut self.retry, &mut reports);
         }
         self.out.extend(reports);
-        if let Some(detector) = self.watch.sites.get(name).and_then(|known| known.detector(site.holder())) {
+        // No takeover waits for the verdict about an unwatched site, so it is looked at only with all others.
+        if !state.is_unwatched(site)
+            && let Some(detector) = self.watch.sites.get(name).and_then(|known| known.detector(site.holder()))
+        {
             self.agenda.look_by(name, detector.next_check(now, &self.watch.settings.timers));
         }
     }

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `authority` | what connections need to know of the hub's state |
 //! | `pairings` | what a stream tells its site about pairs, and takes from it |
+//! | `incoming` | reads the messages of one stream |
 //! | `decoder` | verifies and decodes the messages of one connection (pure) |
 //! | `queue` | the bounded queue to the deciding core |
 //! | `connections` | connections for heartbeats only, over QUIC and TLS |
@@ -19,6 +20,7 @@
 mod authority;
 mod connections;
 mod decoder;
+mod incoming;
 mod pairings;
 mod queue;
 mod turned_away;
@@ -37,7 +39,6 @@ use cluster::time::NodeClock;
 use decide::heartbeat::{Heartbeat, ShutdownNotice};
 use decide::{CameraId, PathId};
 use parking_lot::Mutex;
-use sender::compression::MessageHistory;
 use service::metrics::Encoder;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::runtime::Handle;
@@ -55,6 +56,7 @@ use connections::HeartbeatConnections;
 pub use connections::HeartbeatTransport;
 pub use decoder::shorten_texts;
 pub use decoder::{ColocatedSiteReport, HeartbeatDecoder, HeartbeatError};
+use incoming::{IncomingMessages, ReadError};
 use pairings::PairingStream;
 pub use queue::{InboundMessageReceiver, InboundMessageSender, queue};
 use turned_away::TurnedAway;
@@ -255,7 +257,7 @@ impl HeartbeatService {
     }
 
     /// Receives and acknowledges the heartbeats of one stream until the site ends it (`Ok`), is silent for
-    /// `idle`, or an error occurs. `told` is the last standing sent to the site. A configuration received in
+    /// `idle`, or can't be read. `last_sent` is the last standing sent to the site. A configuration received in
     /// a `session` is registered in the control log, others are only stored.
     pub async fn read_heartbeats<R, W>(
         &self,
@@ -271,7 +273,7 @@ impl HeartbeatService {
     {
         let mut changes = self.site_authority.changes(speaker.site());
         changes.mark_changed(); // it may have changed since `last_sent`
-        let mut history = MessageHistory::default();
+        let mut messages = IncomingMessages::new(reader);
         let mut next_list = wire::clock::now();
         let mut pairs = PairingStream::begin(&*self.site_authority, speaker);
         let (mut is_withheld, mut told) = (true, last_sent.position);
@@ -281,11 +283,9 @@ impl HeartbeatService {
                 changes.mark_changed();
             }
             let message = tokio::select! {
-                message = timeout(idle, reader.next::<proto::SiteMessage>()) => {
-                    message.context("no heartbeat received in time")?.map_err(ReadError)?
-                }
+                message = timeout(idle, messages.next()) => message.context("no heartbeat received in time")??,
                 pairings = pairs.next(), if !is_withheld => {
-                    write_message(send, hub_message::Kind::Pairings(pairings)).await?;
+                    tell(send, hub_message::Kind::Pairings(pairings)).await;
                     continue;
                 }
                 changed = changes.changed() => {
@@ -295,14 +295,16 @@ impl HeartbeatService {
                     // These also change with news for other sites.
                     let (revision, position) = (standing.revision, standing.position);
                     if standing != (proto::Standing { revision, position, ..last_sent.clone() }) {
-                        write_message(send, hub_message::Kind::Standing(standing.clone())).await?;
+                        tell(send, hub_message::Kind::Standing(standing.clone())).await;
                         last_sent = standing;
                     }
                     continue;
                 }
             };
-            let Some(message) = message else { return Ok(()) };
-            let message = history.decompress(message)?;
+            let Some(mut message) = message else { return Ok(()) };
+            if self.load.may_be_overloaded() {
+                message = messages.skip_to_newest(message);
+            }
             if let Some(site_message::Kind::Configuration(configuration)) = message.kind {
                 self.store_configuration(speaker.certificate().clone(), configuration, session);
                 continue;
@@ -334,9 +336,9 @@ impl HeartbeatService {
                     turned_away,
                     holds_back: session && self.load.keeps_holding_back(),
                     slow_down: is_alone && self.wants_fewer_heartbeats(speaker.site()),
-                    takes_compressed: history.is_empty(),
+                    takes_compressed: !messages.has_had_compressed(),
                 };
-                write_message(send, hub_message::Kind::BeatAck(ack)).await?;
+                tell(send, hub_message::Kind::BeatAck(ack)).await;
             }
         }
     }
@@ -440,23 +442,6 @@ impl HeartbeatService {
     }
 }
 
-/// Reading the stream of heartbeats failed.
-#[derive(Debug, thiserror::Error)]
-#[error("read heartbeats")]
-struct ReadError(#[source] frame::FrameError);
-
-impl ReadError {
-    /// Whether the connection was closed without a TLS close notification, which a running agent always
-    /// sends.
-    fn is_of_dead_process(&self) -> bool {
-        use std::io::ErrorKind::{ConnectionReset, UnexpectedEof};
-        match &self.0 {
-            frame::FrameError::Io(error) => matches!(error.kind(), ConnectionReset | UnexpectedEof),
-            _ => false,
-        }
-    }
-}
-
 /// Verifying a camera list is costly, so a connection's lists are read no faster. An agent sends at most two a second.
 const CAMERA_LIST_INTERVAL: Duration = Duration::from_millis(250);
 /// The longest message: a heartbeat with 4,096 streams, or a configuration.
@@ -467,6 +452,12 @@ pub const ITEMS_MAX: usize = 16 << 10;
 /// A reader of a stream of heartbeats.
 pub fn heartbeat_reader<R: AsyncRead + Unpin>(stream: R) -> frame::Reader<R> {
     frame::Reader::new(stream, MESSAGE_BYTES_MAX).with_items_max(ITEMS_MAX)
+}
+
+/// Writes to a site that may be gone. Its stream must be read to the end all the same: only that shows whether its process has
+/// died, and its goodbye may still wait there.
+async fn tell(send: &mut (impl AsyncWrite + Unpin), kind: hub_message::Kind) {
+    let _ = write_message(send, kind).await;
 }
 
 pub async fn write_message(

@@ -198,8 +198,8 @@ impl Route {
             .is_some_and(|result| matches!(trial(result), StreamTestOutcome::Failed(_)))
     }
 
-    /// Takes in the results of probes. Ready with a camera whose answer has changed.
-    pub(super) fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<CameraId> {
+    /// Takes in the results of probes. Ready with a camera whose answer has changed, or with `any_answer` one that has answered.
+    pub(super) fn poll_answer(&mut self, cx: &mut Context<'_>, any_answer: bool) -> Poll<CameraId> {
         if let Some((camera, _)) =
             self.searches.extract_if(.., |_, search| search.task.poll_unpin(cx).is_ready()).next()
         {
@@ -220,7 +220,7 @@ impl Route {
             if self.sentinel() == Some(&camera) {
                 (self.sentinel_heard, self.last_sentinel) = (boot(), Some(camera.clone()));
             }
-            if self.answer(&camera) != before {
+            if self.answer(&camera) != before || (any_answer && outcome.answer().is_some()) {
                 return Poll::Ready(camera);
             }
         }

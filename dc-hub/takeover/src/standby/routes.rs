@@ -167,12 +167,13 @@ impl SiteRoutes {
         }
     }
 
-    /// Waits until a camera's answer changes. Returns the camera if it has just become reachable. Cancel safe.
-    pub(super) async fn wait_for_probe_change(&mut self) -> Option<CameraId> {
+    /// Waits until a camera's answer changes, or with `any_answer` until one answers. Returns the camera if it has just become
+    /// reachable. Cancel safe.
+    pub(super) async fn wait_for_probes(&mut self, any_answer: bool) -> Option<CameraId> {
         let camera = std::future::poll_fn(|cx| {
             self.routes
                 .values_mut()
-                .map(|route| route.poll_answer(cx))
+                .map(|route| route.poll_answer(cx, any_answer))
                 .find(Poll::is_ready)
                 .unwrap_or(Poll::Pending)
         })

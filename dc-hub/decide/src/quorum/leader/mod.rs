@@ -19,7 +19,7 @@ use super::output::{LeaderHint, QuorumAction, VerdictReport};
 use super::retry::{ProposalKind, ProposalThrottle};
 use super::verdict::{HeartbeatHeardBy, SiteVerdict, VerdictInputs};
 use crate::control::{ControlCommand, ControlState, HostKind, OpenRound, PlannedOutage, SiteRecord};
-use crate::detector::FailureDetector;
+use crate::detector::{AbstainReason, FailureDetector};
 use crate::epoch::Term;
 use crate::evidence::CameraProbeResult;
 use crate::heartbeat::ShutdownNotice;
@@ -176,15 +176,14 @@ impl Leader {
 
     /// Whether the site is still healthy. Most checks end here.
     fn is_unchanged(&self, look: &SiteView<'_>) -> bool {
-        let (site, timers) = (look.site, &look.watch.settings.timers);
+        let site = look.site;
         self.has_reported(look, SiteVerdict::Healthy)
             && !site.is_taken_over()
             && site.round.is_none()
             && site.planned_outage.is_none()
             && site.drill.is_none()
             && site.assisted.is_empty()
-            && look.watch.fitness.abstain_reason(look.now).is_none()
-            && (look.holder.is_fresh(look.now, timers) || look.is_silence_excused())
+            && look.counts_as_heard()
             && look.stalled().is_empty()
             && !look.state.frozen().contains(look.name)
     }
@@ -293,6 +292,19 @@ fn voter_on(state: &ControlState, host: &HostId) -> Option<NodeId> {
 }
 
 impl SiteView<'_> {
+    /// Whether a recorder that was healthy still counts as heard. A short hang changes nothing about that, since the work of
+    /// changing every site's verdict would cause the next hang.
+    fn counts_as_heard(&self) -> bool {
+        let (now, timers) = (self.now, &self.watch.settings.timers);
+        match self.watch.fitness.abstain_reason(now) {
+            None => self.holder.is_fresh(now, timers) || self.is_silence_excused(),
+            Some(AbstainReason::Lag(_)) => {
+                self.holder.last_heartbeat().is_some_and(|at| now.since(at) < timers.short_silence_max)
+            }
+            Some(AbstainReason::Disk(_)) => false,
+        }
+    }
+
     /// Whether this node has been late during a silence that is still short. Verdicts that change with every delayed heartbeat would
     /// add to the load of all nodes.
     fn is_silence_excused(&self) -> bool {

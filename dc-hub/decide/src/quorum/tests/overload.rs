@@ -156,3 +156,17 @@ fn a_late_leader_keeps_its_verdict_for_the_first_four_seconds_of_a_silence() {
         assert_eq!(world.last_verdicts[&1], expected, "after {silence_ms} ms");
     }
 }
+
+#[test]
+fn a_short_hang_of_the_leader_changes_no_verdict_about_a_recorder_that_it_has_just_heard() {
+    use crate::quorum::SiteVerdict::{Abstain, Healthy};
+    let mut world = World::new(2, 1);
+    world.advance(secs(5));
+    set_line(&mut world, 2, false, false);
+    world.advance(secs(5));
+    for member in world.members.values_mut() {
+        member.node.handle_health(world.now, NodeHealth { loop_lag: ms(700), sync_time: ms(1) });
+    }
+    world.advance(ms(1500));
+    assert_eq!([world.last_verdicts[&1], world.last_verdicts[&2]], [Healthy, Abstain]);
+}

@@ -207,7 +207,7 @@ impl StandbyRunner {
         self.head_start.handle_connection_closed();
     }
 
-    /// From when [`Self::review_head_start`] has to be called, again and again, until this changes.
+    /// From when [`Self::review_head_start`] has to be called, and again after each answer of a camera, until this changes.
     pub fn head_start_due(&self) -> Option<BootInstant> {
         if self.is_ahead_in_vain() {
             return Some(BootInstant(0));

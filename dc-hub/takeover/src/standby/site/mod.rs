@@ -31,8 +31,6 @@ use super::{AheadStreams, RecorderSigns, Shared, boot};
 const TICK: Duration = Duration::from_millis(500);
 /// A site at which nothing has changed for this long has its routes and its protection reviewed only this often.
 const CALM_REVIEW_INTERVAL: Duration = Duration::from_secs(2);
-/// How often a silent recorder's cameras are checked for an answer that begins the head start.
-const HEAD_START_POLL: Duration = Duration::from_millis(20);
 /// After this time without a heartbeat all cameras are probed, so that their answers are there when a head start may begin.
 const HEARTBEAT_OVERDUE: Duration = Duration::from_millis(600);
 /// A camera that could not be started is tried again after this time.
@@ -69,6 +67,7 @@ pub(super) async fn run(
         is_backup_prober: false,
         changed_at: boot(),
         reviewed_at: BootInstant(0),
+        head_start_reviewed_at: BootInstant(0),
         disturbances: DisturbanceWatch::default(),
     };
     task.routes.configure();
@@ -81,6 +80,9 @@ pub(super) async fn run(
         task.review_head_start();
         task.follow_modules();
         let step = task.set_probe_pace().min(task.next_step()).min(task.modules.next_step());
+        // A head start that is due, and hasn't begun, waits for a camera's answer.
+        let awaits_answer =
+            task.runner.head_start_due().is_some_and(|due| due <= task.head_start_reviewed_at);
         tokio::select! {
             () = news.notified() => {
                 task.changed_at = boot();
@@ -91,7 +93,7 @@ pub(super) async fn run(
                     break;
                 }
             }
-            reachable = task.routes.wait_for_probe_change() => {
+            reachable = task.routes.wait_for_probes(awaits_answer) => {
                 task.changed_at = boot();
                 if let Some(camera) = reachable.filter(|camera| task.routes.gateway_of(camera).is_some()) {
                     task.recorders.connect_now(&camera);
@@ -149,6 +151,7 @@ struct SiteTask {
     changed_at: BootInstant,
     /// When the site's routes and protection were last reviewed.
     reviewed_at: BootInstant,
+    head_start_reviewed_at: BootInstant,
     disturbances: DisturbanceWatch,
 }
 
@@ -283,6 +286,7 @@ impl SiteTask {
     /// Lets the runner begin or drop the head start, if that decision is due.
     fn review_head_start(&mut self) {
         let now = boot();
+        self.head_start_reviewed_at = now;
         if self.runner.head_start_due().is_none_or(|due| due > now) {
             return;
         }
@@ -429,8 +433,7 @@ impl SiteTask {
     fn next_step(&self) -> Duration {
         let now = boot();
         let paced = self.runner.poll_timeout().filter(|at| *at > now);
-        let head_start =
-            self.runner.head_start_due().map(|due| if due > now { due } else { now + HEAD_START_POLL });
+        let head_start = self.runner.head_start_due().filter(|due| *due > self.head_start_reviewed_at);
         let next = self.retry_at.values().copied().chain(paced).chain(head_start).min();
         next.map_or(TICK, |at| at.since(now).min(TICK))
     }
