@@ -23,8 +23,9 @@ use crate::loopback::Installation;
 /// As an agent's.
 const BEAT: Duration = Duration::from_millis(500);
 const NO_STANDBY: &str = "NOT protected: the site has no standby";
+const TAKEOVER_LOGGED: &str = "standby has taken over from the site's recorder";
 const JOINS_PER_S: u32 = 40;
-const PATIENCE: Duration = Duration::from_secs(180);
+pub(super) const PATIENCE: Duration = Duration::from_secs(180);
 /// A hub that stays overloaded waits up to five minutes for a silent recorder.
 pub(super) const TAKEOVER_PATIENCE: Duration = Duration::from_secs(330);
 /// A status of thousands of sites is too much work to be asked for more often.
@@ -147,9 +148,20 @@ impl<'a> Fleet<'a> {
         Ok(())
     }
 
-    /// Those of the dead sites too, in the order in which they have joined.
+    /// Those of the dead sites too, in the order in which they die.
     pub(super) fn site_names(&self) -> impl Iterator<Item = &str> {
         self.sites.iter().map(|(site, _)| site.site.id.as_str())
+    }
+
+    /// How often the running nodes have logged `message` about each site, in the order of [`Self::site_names`].
+    pub(super) fn logged(&self, message: &str) -> anyhow::Result<Vec<usize>> {
+        let mut lines = Vec::new();
+        for node in self.nodes() {
+            let log = std::fs::read_to_string(&node.log).context("read a node's log")?;
+            lines.extend(log.lines().filter(|line| line.contains(message)).map(str::to_owned));
+        }
+        let of_site = |site: &str| lines.iter().filter(|line| line.contains(site)).count();
+        Ok(self.site_names().map(of_site).collect())
     }
 
     /// What the living sites record.
@@ -196,6 +208,16 @@ impl<'a> Fleet<'a> {
             })?;
         }
         Ok(began.elapsed())
+    }
+
+    /// Makes the sites that the hub calls protected the next to die. On a busy hub, they aren't the first that have joined.
+    pub(super) fn put_protected_first(&mut self) -> anyhow::Result<()> {
+        let status = self.node()?.get("/status")?;
+        let is_protected = |site: &LightSite| {
+            status["standby_cameras"][format!("{}/camera-1", site.site.id)]["protected"] == true
+        };
+        self.sites[self.living_from..].sort_by_cached_key(|(site, _)| !is_protected(site));
+        Ok(())
     }
 
     /// Waits until a standby watches each camera, whether or not it has tried the camera's stream yet.
@@ -307,7 +329,9 @@ impl<'a> Fleet<'a> {
             self.runtime.block_on(futures::future::try_join_all(doomed.iter().enumerate().map(death)))?;
         std::thread::sleep(UNDISTURBED);
         eventually("all dead recorders have lost their authority", patience, || {
-            let waiting = count - self.moved(doomed.iter().map(|(site, _)| &**site))?;
+            // A node that has hardly time to watch may not answer its API for minutes.
+            let takeovers = self.logged(TAKEOVER_LOGGED)?;
+            let waiting = takeovers[self.living_from..][..count].iter().filter(|times| **times == 0).count();
             if waiting > 0 {
                 std::thread::sleep(STATUS_PAUSE);
             }
@@ -403,16 +427,12 @@ impl<'a> Fleet<'a> {
 
     /// The living sites whose authority has ever moved.
     pub(super) fn false_takeovers(&self) -> anyhow::Result<usize> {
-        self.moved(self.living())
-    }
-
-    /// How many of these sites' authority has ever moved.
-    fn moved<'s>(&self, sites: impl Iterator<Item = &'s LightSite>) -> anyhow::Result<usize> {
-        let state = self.node()?.get("/control/export")?["state"].take();
+        let mut export = eventually("a busy node answers", PATIENCE, || self.node()?.get("/control/export"))?;
+        let state = export["state"].take();
         let moves = |site: &LightSite| {
             state["sites"][site.site.id.as_str()]["epoch"]["n"].as_u64().context("its epoch")
         };
-        let moves = sites.map(moves).collect::<anyhow::Result<Vec<_>>>()?;
+        let moves = self.living().map(moves).collect::<anyhow::Result<Vec<_>>>()?;
         Ok(moves.into_iter().filter(|moves| *moves > 0).count())
     }
 }

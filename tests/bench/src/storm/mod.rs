@@ -192,12 +192,12 @@ fn judge_return(fleet: &Fleet<'_>, said: &Said, found: &mut Findings) -> anyhow:
     found.note("overload_named", f64::from(u8::from(said.is_overload_named)));
     found.note("false_starts_after_the_cut", false_starts::total(fleet)? as f64);
     found.at_most("cameras_blamed", said.cameras_blamed as f64, 0.0);
-    found.at_most("false_takeovers", fleet.false_takeovers()? as f64, 0.0);
     Ok(())
 }
 
 fn overload(fleet: &mut Fleet<'_>, args: &Args, found: &mut Findings) -> anyhow::Result<()> {
     fleet.await_protection()?;
+    fleet.put_protected_first()?;
     cores::pin(std::process::id(), "0")?;
     fleet.pin_nodes("0")?;
     eprintln!("all is on one core, and all lines are cut for {} s", args.cut_s);
