@@ -46,19 +46,20 @@ enum Threads {
     Main,
     Watch,
     Quic,
+    Tls,
     Quorum,
 }
 
 impl Threads {
     /// Those that a takeover waits for.
-    const WATCHING: [Self; 3] = [Self::Watch, Self::Quic, Self::Quorum];
+    const WATCHING: [Self; 4] = [Self::Watch, Self::Quic, Self::Tls, Self::Quorum];
 }
 
 /// Pure.
 #[derive(Default)]
 struct Lateness {
     /// When the task on each set of threads is next due.
-    due: [Option<BootInstant>; 4],
+    due: [Option<BootInstant>; 5],
     /// The longest delay since [`Self::take_lag`].
     lag_max: Duration,
     late: Option<Spell>,
@@ -176,6 +177,7 @@ impl NodeLoad {
         let measured = [
             ("delay of the main threads", Threads::Main, node.main.clone(), Backlogs::default()),
             ("delay of the watching threads", Threads::Watch, node.watch.clone(), Backlogs::default()),
+            ("delay of the heartbeats over TLS", Threads::Tls, node.tls.clone(), Backlogs::default()),
             ("delay of QUIC's threads", Threads::Quic, node.quic.threads().clone(), packets),
         ];
         for (name, threads, runtime, backlogs) in measured {

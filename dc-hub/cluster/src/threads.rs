@@ -1,4 +1,4 @@
-//! A node's four sets of threads. Those that watch recorders come first, whatever else the node has to do.
+//! A node's five sets of threads. Those that watch recorders come first, whatever else the node has to do.
 
 use std::io;
 
@@ -7,7 +7,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio_util::task::AbortOnDropHandle;
 use wire::transport::{QuicHandle, QuicThreads};
 
-/// The nice value of the control log's thread is so much lower than that of QUIC's and the watching threads.
+/// The nice value of the first two sets is so much lower than that of QUIC's and the watching threads.
 const CONTROL_STEPS: i32 = 5;
 /// Theirs is so much lower than that of the main threads.
 const WATCH_STEPS: i32 = 10;
@@ -18,6 +18,9 @@ pub struct NodeThreads {
     /// The control log, and the packets between nodes. Behind the heartbeats of a busy node, its answers would be
     /// too late for any leader to stay.
     pub control: Handle,
+    /// The heartbeats that come over TLS. Sites send all of them that way while QUIC's threads are behind, and only there does
+    /// a node see at once that a recorder's process has died.
+    pub tls: Handle,
     /// The packets of sites, and the heartbeats in them.
     pub quic: QuicHandle,
     /// The rest of what a takeover waits for: handshakes, probes, standbys and gateways.
@@ -30,7 +33,13 @@ impl NodeThreads {
     /// Runs all tasks on the present runtime, for tests.
     pub fn current() -> Self {
         let main = Handle::current();
-        Self { control: main.clone(), quic: main.clone().into(), watch: main.clone(), main }
+        Self {
+            control: main.clone(),
+            tls: main.clone(),
+            quic: main.clone().into(),
+            watch: main.clone(),
+            main,
+        }
     }
 }
 
@@ -38,8 +47,10 @@ impl NodeThreads {
 pub fn run_node<T>(quic_threads: u8, run: impl AsyncFnOnce(NodeThreads) -> T) -> io::Result<T> {
     // A thread inherits its nice value. If the first step isn't allowed, the others still put the sets in their order.
     add_to_nice_value(-CONTROL_STEPS - WATCH_STEPS);
-    let control =
-        Builder::new_multi_thread().worker_threads(1).thread_name("control").enable_all().build()?;
+    let one_thread =
+        |name: &str| Builder::new_multi_thread().worker_threads(1).thread_name(name).enable_all().build();
+    let control = one_thread("control")?;
+    let tls = one_thread("heartbeats")?;
     add_to_nice_value(CONTROL_STEPS);
     let watch = Builder::new_multi_thread().thread_name("watch").enable_all().build()?;
     let quic = QuicThreads::start_for_hub(quic_threads)?;
@@ -47,6 +58,7 @@ pub fn run_node<T>(quic_threads: u8, run: impl AsyncFnOnce(NodeThreads) -> T) ->
     let main = Runtime::new()?;
     let threads = NodeThreads {
         control: control.handle().clone(),
+        tls: tls.handle().clone(),
         quic: quic.handle(),
         watch: watch.handle().clone(),
         main: main.handle().clone(),

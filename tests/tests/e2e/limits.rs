@@ -111,7 +111,7 @@ fn the_threads_that_watch_recorders_come_before_all_others_of_a_node() {
                 .insert(fields.split(' ').nth(16).unwrap().parse()?);
         }
         let mut before = None;
-        for names in [["control", "quorum"], ["quic", "watch"]] {
+        for names in [&["control", "heartbeats", "quorum"][..], &["quic", "watch"]] {
             let values =
                 BTreeSet::from_iter(names.iter().flat_map(|name| nice_values.remove(*name).unwrap()));
             ensure!(values.len() == 1 && values.first().copied() > before, "{names:?}: {values:?}");

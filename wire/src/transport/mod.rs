@@ -79,7 +79,7 @@ pub use names::{
 };
 pub use proxy::{Detour, Proxy, ProxyAnswer, ProxyError, ProxyRefusal};
 pub use refusal::explain;
-pub use runtime::{QuicHandle, QuicThreads};
+pub use runtime::{QuicHandle, QuicThreads, adopt};
 pub use settings::{CongestionAlgorithm, TransportSettings};
 pub use silence::probe_when_silent;
 pub use tcp::{HubTcpListener, TcpConnection, TcpDialer, TcpError, TcpIncoming};

@@ -97,15 +97,15 @@ impl QuicHandle {
     pub fn threads(&self) -> &Handle {
         &self.0
     }
+}
 
-    /// Lets these threads wait for the stream, so that its packets wake no other thread first. Without a spare file
-    /// handle it stays where it is, which only costs time.
-    pub(super) fn adopt(&self, stream: &mut TcpStream) {
-        let _within = self.0.enter();
-        let copy = stream.as_fd().try_clone_to_owned();
-        if let Ok(adopted) = copy.and_then(|copy| TcpStream::from_std(copy.into())) {
-            *stream = adopted;
-        }
+/// Lets `threads` wait for the stream, so that its packets wake no other thread first. Without a spare file handle it stays where
+/// it is, which only costs time.
+pub fn adopt(threads: &Handle, stream: &mut TcpStream) {
+    let _within = threads.enter();
+    let copy = stream.as_fd().try_clone_to_owned();
+    if let Ok(adopted) = copy.and_then(|copy| TcpStream::from_std(copy.into())) {
+        *stream = adopted;
     }
 }
 
@@ -145,7 +145,7 @@ mod tests {
             far.write_all(b"before ").await.unwrap();
             (listener.accept().await.unwrap().0, far)
         });
-        quic.adopt(&mut near);
+        adopt(quic.threads(), &mut near);
         first.block_on(far.write_all(b"after")).unwrap();
         drop((far, first));
         let mut got = String::new();

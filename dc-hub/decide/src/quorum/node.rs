@@ -311,7 +311,11 @@ impl QuorumNode {
             return;
         }
         self.last_unheard_report = now;
-        let sites = self.recording.silent_sites(now, state);
+        let mut sites = self.recording.silent_sites(now, state);
+        // A late node lets the heartbeats of unwatched sites wait, and the other nodes would send it each of them.
+        if self.watch.is_late(now) {
+            sites.retain(|name| !state.site(name).is_some_and(|site| state.is_unwatched(site)));
+        }
         if !sites.is_empty() {
             self.out.push_back(QuorumAction::Gossip { to: None, gossip: HeartbeatGossip::Unheard(sites) });
         }

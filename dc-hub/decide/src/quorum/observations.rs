@@ -186,6 +186,16 @@ impl Observations {
         Self { settings, fitness, sites, reports, connected, busy, crowd, last_stamp: None }
     }
 
+    /// Whether this node has been late in the last few seconds.
+    pub(super) fn is_late(&self, now: BootInstant) -> bool {
+        self.busy.late_at.is_some_and(|at| now.since(at) < self.settings.late_retry_interval)
+    }
+
+    /// The time after which a proposal that doesn't show in the state is repeated.
+    pub(super) fn retry_interval(&self, now: BootInstant) -> Duration {
+        if self.is_late(now) { self.settings.late_retry_interval } else { self.settings.retry_interval }
+    }
+
     /// Whether a heartbeat that arrives now describes the present. It doesn't if it waited in a buffer.
     pub(super) fn is_current(&self, now: BootInstant) -> bool {
         !self.fitness.is_reading_stale_input(now)

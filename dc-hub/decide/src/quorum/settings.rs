@@ -15,6 +15,9 @@ pub struct QuorumSettings {
     pub fitness: VoterHealthLimits,
     /// A proposal that doesn't show in the state is repeated after this time.
     pub retry_interval: Duration,
+    /// The same at a node that has been late within this time. Its proposals are slow rather than lost, and each repetition is an entry
+    /// that slows them down further.
+    pub late_retry_interval: Duration,
     /// Every site is checked at least this often.
     pub check_interval: Duration,
     /// After another voter has heard a recorder that the leader doesn't hear, the next round is opened after
@@ -57,6 +60,7 @@ impl Default for QuorumSettings {
             correlation: CorrelatedSilenceThresholds::default(),
             fitness: VoterHealthLimits::default(),
             retry_interval: Duration::from_millis(500),
+            late_retry_interval: Duration::from_secs(4),
             check_interval: Duration::from_secs(1),
             ask_again_after_heard: Duration::from_secs(30),
             restart_max: Duration::from_secs(600),

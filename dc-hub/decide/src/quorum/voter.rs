@@ -35,7 +35,7 @@ pub(super) fn report_heard(
 ) -> Option<QuorumAction> {
     let asked = watch.sites.get(name)?.open_round.as_ref()?;
     let path = asked.heard.clone()?;
-    retry.claim(now, watch.settings.retry_interval, name, ProposalKind::Heard).then(|| {
+    retry.claim(now, watch.retry_interval(now), name, ProposalKind::Heard).then(|| {
         QuorumAction::Propose(ControlCommand::VoteHeard {
             site: name.clone(),
             round: asked.round,
@@ -59,7 +59,7 @@ fn vote(
     if watch.fitness.abstain_reason(now).is_some() {
         return;
     }
-    let (timers, every) = (&watch.settings.timers, watch.settings.retry_interval);
+    let (timers, every) = (&watch.settings.timers, watch.retry_interval(now));
     let Some(known) = watch.sites.get(name) else { return };
     if known.open_round.as_ref().is_none_or(|asked| asked.heard.is_some()) {
         return;
@@ -103,7 +103,7 @@ fn propose_planned_outage(
     retry: &mut ProposalThrottle,
     out: &mut Vec<QuorumAction>,
 ) {
-    let (timers, every) = (&watch.settings.timers, watch.settings.retry_interval);
+    let (timers, every) = (&watch.settings.timers, watch.retry_interval(now));
     let Some(known) = watch.sites.get_mut(name) else { return };
     let plan = match (&known.goodbye, &site.planned_outage) {
         (Some(_), Some(_)) => {

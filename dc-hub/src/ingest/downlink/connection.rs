@@ -2,7 +2,6 @@
 //! takeover may wait for it.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use archive::LedgerSender;
@@ -306,9 +305,9 @@ async fn receive_heartbeats(
     peer.downlink
         .intake
         .read_heartbeats(
-            (&speaker, true),
+            &speaker,
+            heartbeats::HeartbeatTransport::Session,
             last_sent,
-            Duration::MAX,
             &mut heartbeats::heartbeat_reader(receive),
             &mut send,
         )

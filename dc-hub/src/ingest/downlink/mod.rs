@@ -156,7 +156,9 @@ impl Downlink {
         cancel: CancellationToken,
     ) {
         let mut connections = JoinSet::new();
-        let beats = self.workers.spawn("heartbeats over TCP", |_| self.intake.clone().listen(tcp));
+        let beats = self
+            .workers
+            .spawn("heartbeats over TCP", |_| self.intake.clone().listen(tcp, self.threads.tls.clone()));
         loop {
             tokio::select! {
                 incoming = endpoint.accept() => match incoming {

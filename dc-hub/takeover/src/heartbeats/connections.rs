@@ -9,13 +9,14 @@ use anyhow::{Context, bail};
 use decide::PathId;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use wire::proto::{hub_message, site_message};
-use wire::transport::{CertificateChain, HubTcpListener, SiteCertificate, TcpIncoming};
+use wire::transport::{CertificateChain, HubTcpListener, SiteCertificate, TcpIncoming, adopt};
 use wire::{OriginId, SiteId, frame, proto};
 
 use super::{
@@ -27,16 +28,16 @@ use super::{
 const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 /// Handshakes at the same time. More are rejected at once.
 const HANDSHAKES: usize = 1024;
-/// A silent connection is closed after this time. Sites send something every 4 s.
-const IDLE_MAX: Duration = Duration::from_secs(12);
 /// Connections of one site: one of each kind per path.
 const LINES_MAX: usize = 2 * wire::PATHS_MAX;
 /// Pause after a failed accept, probably for lack of file handles.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The transport of a heartbeat connection.
+/// What carries a stream of heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HeartbeatTransport {
+    /// A stream of the site's session.
+    Session,
     Quic,
     Tcp,
 }
@@ -80,8 +81,8 @@ impl HeartbeatConnections {
 }
 
 impl HeartbeatService {
-    /// Accepts and serves TLS connections.
-    pub async fn listen(self, tcp: HubTcpListener) {
+    /// Accepts TLS connections, and serves them on `threads`.
+    pub async fn listen(self, tcp: HubTcpListener, threads: Handle) {
         let handshakes = Arc::new(Semaphore::new(HANDSHAKES));
         let mut connections = JoinSet::new();
         loop {
@@ -89,8 +90,7 @@ impl HeartbeatService {
                 incoming = tcp.accept() => match incoming {
                     Ok(incoming) => {
                         let Ok(permit) = handshakes.clone().try_acquire_owned() else { continue };
-                        let intake = self.clone();
-                        connections.spawn(async move { intake.tcp(incoming, permit).await });
+                        connections.spawn(self.clone().tcp(incoming, permit, threads.clone()));
                     }
                     Err(error) => {
                         tracing::warn!(%error, "can't accept a TCP connection");
@@ -102,9 +102,9 @@ impl HeartbeatService {
         }
     }
 
-    async fn tcp(self, incoming: TcpIncoming, permit: tokio::sync::OwnedSemaphorePermit) {
-        let (from, identity, threads) = (incoming.from(), incoming.identity().clone(), incoming.threads());
-        let (shown, stream) = match incoming.handshake(HANDSHAKE_MAX).await {
+    async fn tcp(self, incoming: TcpIncoming, permit: tokio::sync::OwnedSemaphorePermit, threads: Handle) {
+        let (from, identity) = (incoming.from(), incoming.identity().clone());
+        let (shown, mut stream) = match incoming.handshake(HANDSHAKE_MAX).await {
             Ok(Some(shaken)) => shaken,
             Ok(None) => return, // a tunnel
             Err(error) => {
@@ -112,6 +112,7 @@ impl HeartbeatService {
                 return;
             }
         };
+        adopt(&threads, stream.get_mut().0);
         let chain = CertificateChain::parse(stream.get_ref().1.peer_certificates().unwrap_or_default());
         let (receive, mut send) = tokio::io::split(stream);
         let mut reader = heartbeat_reader(receive);
@@ -119,7 +120,7 @@ impl HeartbeatService {
         drop(permit);
         let origin =
             greeted.as_ref().ok().and_then(|hello| OriginId::from_bytes(&hello.as_ref().ok()?.origin).ok());
-        // Not before: anybody can begin a handshake, and must not keep QUIC's threads busy with it.
+        // Not before: anybody can begin a handshake, and must not keep those threads busy with it.
         let serve = async move {
             let ended = match greeted {
                 Ok(Ok(hello)) => tokio::select! {
@@ -186,7 +187,7 @@ impl HeartbeatService {
         let line = (kind, speaker.path().clone());
         let own = self.lines.begin(site, line.clone())?;
         let ended = tokio::select! {
-            ended = self.read_heartbeats((&speaker, false), standing, IDLE_MAX, reader, send) => ended,
+            ended = self.read_heartbeats(&speaker, kind, standing, reader, send) => ended,
             revoked = self.until_revoked(shown) => revoked,
             () = own.cancelled() => Err(anyhow::anyhow!("a newer connection of the same site took over")),
         };

@@ -256,14 +256,13 @@ impl HeartbeatService {
         self.modules.iter().for_each(|modules| modules.encode_metrics(metrics));
     }
 
-    /// Receives and acknowledges the heartbeats of one stream until the site ends it (`Ok`), is silent for
-    /// `idle`, or can't be read. `last_sent` is the last standing sent to the site. A configuration received in
-    /// a `session` is registered in the control log, others are only stored.
+    /// Receives and acknowledges the heartbeats of one stream until the site ends it (`Ok`), or it can't be read. `last_sent` is
+    /// the last standing sent to the site. A configuration received in a session is registered in the control log, others are only stored.
     pub async fn read_heartbeats<R, W>(
         &self,
-        (speaker, session): (&HeartbeatDecoder, bool),
+        speaker: &HeartbeatDecoder,
+        transport: HeartbeatTransport,
         mut last_sent: proto::Standing,
-        idle: Duration,
         reader: &mut frame::Reader<R>,
         send: &mut W,
     ) -> anyhow::Result<()>
@@ -271,6 +270,8 @@ impl HeartbeatService {
         R: AsyncRead + Unpin,
         W: AsyncWrite + Unpin,
     {
+        let session = transport == HeartbeatTransport::Session;
+        let idle = if session { Duration::MAX } else { IDLE_MAX };
         let mut changes = self.site_authority.changes(speaker.site());
         changes.mark_changed(); // it may have changed since `last_sent`
         let mut messages = IncomingMessages::new(reader);
@@ -339,6 +340,9 @@ impl HeartbeatService {
                     takes_compressed: !messages.has_had_compressed(),
                 };
                 tell(send, hub_message::Kind::BeatAck(ack)).await;
+                if transport == HeartbeatTransport::Tcp && is_alone && self.has_no_time_for(speaker.site()) {
+                    tokio::time::sleep(UNWATCHED_PAUSE).await;
+                }
             }
         }
     }
@@ -347,6 +351,11 @@ impl HeartbeatService {
     fn wants_fewer_heartbeats(&self, site: &SiteId) -> bool {
         self.site_authority.is_unwatched(site)
             || (self.load.keeps_being_late() && self.site_authority.standby_node(site).is_empty())
+    }
+
+    /// Whether reading this site's heartbeats delays those that a takeover may wait for.
+    fn has_no_time_for(&self, site: &SiteId) -> bool {
+        self.load.keeps_being_late() && self.site_authority.is_unwatched(site)
     }
 
     /// The cameras that turn their own recorder away, of the sites for which this machine may record.
@@ -442,6 +451,11 @@ impl HeartbeatService {
     }
 }
 
+/// A silent connection for heartbeats only is closed after this time. Sites send something every 4 s.
+const IDLE_MAX: Duration = Duration::from_secs(12);
+/// A node that keeps being late lets an unwatched site's heartbeats wait this long, and then answers only the newest. They come over
+/// TLS by then. After 4 s without an answer, a site would try another of its lines.
+const UNWATCHED_PAUSE: Duration = Duration::from_millis(2_500);
 /// Verifying a camera list is costly, so a connection's lists are read no faster. An agent sends at most two a second.
 const CAMERA_LIST_INTERVAL: Duration = Duration::from_millis(250);
 /// The longest message: a heartbeat with 4,096 streams, or a configuration.

@@ -227,9 +227,12 @@ impl StandbyHost {
         });
     }
 
-    /// The site's standby, which is on another node, has begun a head start.
+    /// The site's standby, which is on another node, has begun a head start. A node that keeps being late keeps no spare one,
+    /// since that would delay its own.
     pub fn handle_head_start(&self, site: &SiteId, streams: AheadStreams) {
-        self.note_signs(site, |signs| signs.spare = Some(streams));
+        if !self.shared.options.load.keeps_being_late() {
+            self.note_signs(site, |signs| signs.spare = Some(streams));
+        }
     }
 
     fn note_signs(&self, site: &SiteId, change: impl FnOnce(&mut RecorderSigns)) {

@@ -9,8 +9,9 @@ use wire::OriginId;
 
 use super::AheadStreams;
 
-/// A late node may read a heartbeat this long after it has learnt over TCP that its sender has ended. Older packets are dropped.
-const OVERTAKEN_BY_MAX: Duration = Duration::from_secs(2);
+/// A late node may read a heartbeat over QUIC this long after it has learnt over TCP that its sender has ended. The packet waits
+/// in the socket first, and then for the tasks of its connection and its stream.
+const OVERTAKEN_BY_MAX: Duration = Duration::from_secs(6);
 
 #[derive(Clone, Default)]
 pub(super) struct RecorderSigns {

@@ -16,7 +16,6 @@ use rustls_pki_types::CertificateDer;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_rustls::{TlsAcceptor, TlsStream};
 
@@ -29,6 +28,7 @@ use super::names::{CertificateSubjectError, SiteCertificate, issued, site_certif
 use super::refusal::explain_io;
 use crate::transport::crypto::{RELAY_ALPN, TUNNEL_ALPN};
 use crate::transport::error::EndpointError;
+use crate::transport::runtime::adopt;
 
 pub use dialer::TcpDialer;
 pub(super) use dialer::TunnelDialer;
@@ -134,11 +134,6 @@ impl TcpIncoming {
         &self.identity
     }
 
-    /// Where heartbeats on this connection cost least: with those that arrive over QUIC, if the node has an endpoint.
-    pub fn threads(&self) -> Handle {
-        self.tunnels.as_ref().map_or_else(Handle::current, |tunnels| tunnels.quic.threads().clone())
-    }
-
     /// Completes the handshake, which identifies the site. `None` for a tunnel or a relay's connection, which others serve.
     pub async fn handshake(
         self,
@@ -152,11 +147,10 @@ impl TcpIncoming {
             TlsAcceptor::from(Arc::new(config)).accept(self.stream).await
         };
         let mut stream = with_timeout(address, limit, shake).await?;
-        // A relay's downloads are served elsewhere.
         if let Some(tunnels) = &self.tunnels
-            && stream.get_ref().1.alpn_protocol() != Some(RELAY_ALPN)
+            && stream.get_ref().1.alpn_protocol() == Some(TUNNEL_ALPN)
         {
-            tunnels.quic.adopt(stream.get_mut().0);
+            adopt(tunnels.quic.threads(), stream.get_mut().0);
         }
         let tls = stream.get_ref().1;
         let names = |source| TcpError::Names { address, source };

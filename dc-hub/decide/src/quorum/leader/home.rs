@@ -107,7 +107,7 @@ impl Leader {
         let (now, settings) = (look.now, &look.watch.settings);
         // The others that fell silent with it are frozen by the proposal that is under way.
         let is_under_way = |(at, sites): &(BootInstant, BTreeSet<SiteId>)| {
-            now.since(*at) < settings.retry_interval && sites.contains(look.name)
+            now.since(*at) < look.watch.retry_interval(now) && sites.contains(look.name)
         };
         if self.last_freeze.as_ref().is_some_and(is_under_way) {
             return true;
@@ -122,7 +122,7 @@ impl Leader {
         if !settings.correlation.is_correlated(pivot, &fell, total_sites) {
             return false;
         }
-        if self.last_freeze.as_ref().is_some_and(|(at, _)| now.since(*at) < settings.retry_interval) {
+        if self.last_freeze.as_ref().is_some_and(|(at, _)| now.since(*at) < look.watch.retry_interval(now)) {
             return true;
         }
         let with_it = silent.iter().filter(|(_, at)| settings.correlation.within_window(*at, pivot));

@@ -70,7 +70,7 @@ struct Proposals<'a> {
 impl Proposals<'_> {
     /// Proposes a command, unless one of this kind was proposed a moment ago.
     fn propose(&mut self, site: &SiteId, proposal: ProposalKind, command: impl FnOnce() -> ControlCommand) {
-        if self.retry.claim(self.now, self.watch.settings.retry_interval, site, proposal) {
+        if self.retry.claim(self.now, self.watch.retry_interval(self.now), site, proposal) {
             self.out.push(QuorumAction::Propose(command()));
         }
     }
@@ -143,7 +143,7 @@ impl Leader {
         } else {
             self.evaluate_home(&look, verdict, &facts, &mut says);
         }
-        if !self.has_reported(&look, verdict) {
+        if !self.has_reported(&look, verdict) && !self.outlasts_hang(&look, &facts) {
             self.last_verdicts.insert(name.clone(), (verdict, site.holder().clone()));
             says.out.push(QuorumAction::VerdictChanged(Box::new(VerdictReport {
                 site: name.clone(),
@@ -174,16 +174,27 @@ impl Leader {
             .is_some_and(|(last, holder)| *last == verdict && holder == look.site.holder())
     }
 
+    /// Whether the last verdict stands while this node abstains after a hang. The work of changing every site's verdict would
+    /// cause the next hang. Only a recorder that hasn't been heard for long stops being called healthy.
+    fn outlasts_hang(&self, look: &SiteView<'_>, facts: &VerdictInputs) -> bool {
+        let Some((last, holder)) = self.last_verdicts.get(look.name) else { return false };
+        let is_recent = |heard: BootInstant| look.now.since(heard) < look.watch.settings.timers.long_silence;
+        matches!(facts.abstain_reason, Some(AbstainReason::Lag(_)))
+            && *holder == facts.holder
+            && (*last != SiteVerdict::Healthy || look.holder.last_heartbeat().is_some_and(is_recent))
+    }
+
     /// Whether the site is still healthy. Most checks end here.
     fn is_unchanged(&self, look: &SiteView<'_>) -> bool {
-        let site = look.site;
+        let (site, timers) = (look.site, &look.watch.settings.timers);
         self.has_reported(look, SiteVerdict::Healthy)
             && !site.is_taken_over()
             && site.round.is_none()
             && site.planned_outage.is_none()
             && site.drill.is_none()
             && site.assisted.is_empty()
-            && look.counts_as_heard()
+            && look.watch.fitness.abstain_reason(look.now).is_none()
+            && (look.holder.is_fresh(look.now, timers) || look.is_silence_excused())
             && look.stalled().is_empty()
             && !look.state.frozen().contains(look.name)
     }
@@ -292,25 +303,14 @@ fn voter_on(state: &ControlState, host: &HostId) -> Option<NodeId> {
 }
 
 impl SiteView<'_> {
-    /// Whether a recorder that was healthy still counts as heard. A short hang changes nothing about that, since the work of
-    /// changing every site's verdict would cause the next hang.
-    fn counts_as_heard(&self) -> bool {
-        let (now, timers) = (self.now, &self.watch.settings.timers);
-        match self.watch.fitness.abstain_reason(now) {
-            None => self.holder.is_fresh(now, timers) || self.is_silence_excused(),
-            Some(AbstainReason::Lag(_)) => {
-                self.holder.last_heartbeat().is_some_and(|at| now.since(at) < timers.short_silence_max)
-            }
-            Some(AbstainReason::Disk(_)) => false,
-        }
-    }
-
     /// Whether this node has been late during a silence that is still short. Verdicts that change with every delayed heartbeat would
-    /// add to the load of all nodes.
+    /// add to the load of all nodes. The heartbeats of an unwatched site wait longer.
     fn is_silence_excused(&self) -> bool {
         let timers = &self.watch.settings.timers;
         let silent_for = self.holder.silent_for(self.now);
-        silent_for < timers.short_silence_max
+        let limit =
+            if self.state.is_unwatched(self.site) { timers.long_silence } else { timers.short_silence_max };
+        silent_for < limit
             && self.watch.busy.late_at.is_some_and(|at| self.now.since(at) < silent_for)
             && self.holder.observed_silence(self.now, timers).is_none()
     }

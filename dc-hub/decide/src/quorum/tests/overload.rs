@@ -158,15 +158,37 @@ fn a_late_leader_keeps_its_verdict_for_the_first_four_seconds_of_a_silence() {
 }
 
 #[test]
-fn a_short_hang_of_the_leader_changes_no_verdict_about_a_recorder_that_it_has_just_heard() {
-    use crate::quorum::SiteVerdict::{Abstain, Healthy};
-    let mut world = World::new(2, 1);
+fn hangs_of_the_leader_change_only_the_verdict_about_a_healthy_recorder_that_stays_silent() {
+    use crate::quorum::SiteVerdict::{Abstain, Healthy, Undecided};
+    let mut world = World::new(3, 1);
     world.advance(secs(5));
     set_line(&mut world, 2, false, false);
     world.advance(secs(5));
-    for member in world.members.values_mut() {
-        member.node.handle_health(world.now, NodeHealth { loop_lag: ms(700), sync_time: ms(1) });
-    }
-    world.advance(ms(1500));
-    assert_eq!([world.last_verdicts[&1], world.last_verdicts[&2]], [Healthy, Abstain]);
+    let mut verdicts_after_hanging = |seconds, is_third_heard| {
+        set_line(&mut world, 3, is_third_heard, is_third_heard);
+        for _ in 0..seconds {
+            let leader = world.members.get_mut(&1).unwrap();
+            leader.node.handle_health(world.now, NodeHealth { loop_lag: ms(700), sync_time: ms(1) });
+            world.advance(secs(1));
+        }
+        Vec::from_iter(world.last_verdicts.values().copied())
+    };
+    assert_eq!(verdicts_after_hanging(3, true), [Healthy, Undecided, Healthy]);
+    assert_eq!(verdicts_after_hanging(17, false), [Healthy, Undecided, Abstain]);
+}
+
+#[test]
+fn late_nodes_do_not_fill_a_slow_log_with_repetitions() {
+    let entries_of_a_takeover = |log_delay| {
+        let mut world = World::new(1, 1);
+        (world.are_late, world.log_delay) = (true, log_delay);
+        world.advance(secs(5));
+        let index = |world: &World| world.log.state.at().unwrap().index;
+        let before = index(&world);
+        world.places.get_mut(&1).unwrap().alive = false;
+        world.until(secs(40), |world| world.stage(1) == Recording);
+        world.advance(secs(5));
+        index(&world) - before
+    };
+    assert_eq!(entries_of_a_takeover(secs(3)), entries_of_a_takeover(ms(50)));
 }
