@@ -1,5 +1,8 @@
 //! A recorder that ends while its heartbeats still wait at a node, whose answers to them then fail.
 
+use std::net::{Shutdown, TcpStream};
+use std::os::fd::AsFd;
+
 use bytes::Bytes;
 use takeover::heartbeats::{SingleNodeAuthority, SiteMessage};
 use tokio::io::AsyncWriteExt;
@@ -34,6 +37,8 @@ async fn heard_after_heartbeats(last: Option<Kind>) -> SiteMessage {
     let bytes = Vec::from_iter((1..=50).map(beat).chain(last).flat_map(encode));
     // The node shares this test's one thread, so it reads nothing before the connection is closed.
     stream.write_all(&bytes).await.unwrap();
+    // Dropping the stream alone would send TLS's notice of a close.
+    TcpStream::from(stream.as_fd().try_clone_to_owned().unwrap()).shutdown(Shutdown::Both).unwrap();
     drop(stream);
     hub.wait_for_message(|heard| Some(heard).filter(|heard| !matches!(heard, SiteMessage::Heartbeat { .. })))
         .await

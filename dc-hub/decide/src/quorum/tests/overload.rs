@@ -190,5 +190,6 @@ fn late_nodes_do_not_fill_a_slow_log_with_repetitions() {
         world.advance(secs(5));
         index(&world) - before
     };
-    assert_eq!(entries_of_a_takeover(secs(3)), entries_of_a_takeover(ms(50)));
+    // The log takes up to twice its delay, which is still less than a late node waits.
+    assert_eq!(entries_of_a_takeover(ms(1500)), entries_of_a_takeover(ms(50)));
 }
